@@ -215,7 +215,6 @@ import Testing
         #expect(answer.bodyText?.contains(text) == true, "\(answer.bodyText ?? "")")
     }
 
-    /// `matriarch upgrade agent` kills an agent that answers 501, because only older releases do.
     @Test func `an agent that cannot replace itself says so`() async {
         #expect(await ask("POST", "/upgrade-agent").status == 422)
     }

@@ -23,9 +23,7 @@ final class RollingChange {
     ///   - kind: what the members become, for messages.
     ///   - slots: whether the new agents stream through replication slots.
     ///   - ownSlots: the slots that their leader has besides those of the members.
-    func replaceAll(
-        _ kind: String, slots: Bool = true, ownSlots: [String] = [], start: (TestCluster.Member) throws -> Void
-    ) throws {
+    func replaceAll(_ kind: String, ownSlots: [String] = [], start: (TestCluster.Member) throws -> Void) throws {
         let leader = try cluster.leader()
         let replicas = cluster.members.filter { $0 !== leader }
         for replica in replicas { try replace(replica, kind, start) }
@@ -33,7 +31,7 @@ final class RollingChange {
         try requireAllStream("after the switchover from \(leader.name) to \(replicas[0].name)")
         try writers.waitForWrite(after: clockNow(), on: replicas[0].name, within: 60)
         try replace(leader, kind, start)
-        for member in cluster.members where slots { try requireSlots(member, ofLeader: ownSlots) }
+        for member in cluster.members { try requireSlots(member, ofLeader: ownSlots) }
     }
 
     private func replace(

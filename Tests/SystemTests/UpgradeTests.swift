@@ -19,16 +19,8 @@ import Testing
                 let result = try cluster.matriarch(["switchover", "--candidate", new.name, "--force"])
                 try check(result.status == 0, "matriarch switchover from \(old.name): \(result.output)")
             }
-            // The first release keeps no replication slots.
-            let hasSlots =
-                try cluster.query(try cluster.leader(), "select count(*) from pg_replication_slots") != "0"
-            // From 0.4.0 on, the leader has a slot of its own.
-            let ownSlots = try cluster.query(
-                try cluster.leader(), "select slot_name from pg_replication_slots where slot_name = 'matriarch_rewind'")
             try change.replaceAll("this release", ownSlots: ["matriarch_rewind"]) { try cluster.start($0) }
-            if !hasSlots { try dropSlots(cluster) }
-            try change.replaceAll("the previous release", slots: hasSlots, ownSlots: ownSlots.isEmpty ? [] : [ownSlots])
-            {
+            try change.replaceAll("the previous release", ownSlots: ["matriarch_rewind"]) {
                 try cluster.start($0, of: previous)
             }
             try change.finish()
@@ -54,37 +46,13 @@ import Testing
             let writers = try Writers(cluster)
             try programs.installCurrent()
             for member in [leader] + cluster.members.filter({ $0 !== leader }) {
-                let log = "\(member.directory)/upgrade.log"
-                let command = try LocalProcess(
-                    "upgrade agent",
-                    ["\(programs.directory)/matriarch", "upgrade", "agent", member.configuration, "--supervised"],
-                    account: cluster.environment.account, directory: member.directory, log: log)
-                // This test is the supervisor.
-                try waitUntil("the agent of \(member.name) is upgraded", within: 120, every: 0.05) {
-                    if member.agent?.isRunning != true { try cluster.start(member, of: programs.directory) }
-                    return !command.isRunning
-                }
-                let output = readText(log) ?? ""
-                try check(command.exitStatus == 0 && output.contains("was upgraded from"), output)
+                try programs.upgrade(member, prints: "was upgraded from")
                 try writers.waitForWrite(after: clockNow(), on: leader.name, within: 60)
             }
             try writers.stop()
             try check(cluster.members.map(\.postmasterPid) == postmasters, "PostgreSQL has restarted")
             try check(try writers.lost(writers.acknowledgements, on: leader) == 0, "acknowledged writes are lost")
             try cluster.audit()
-        }
-    }
-
-    /// A release without replication slots would leave them behind, and they would keep WAL for ever.
-    private func dropSlots(_ cluster: TestCluster) throws {
-        let answer = try LocalHTTP.call(
-            "PATCH", port: cluster.members[0].restPort, "/config", body: ["postgresql": ["use_slots": false]],
-            within: 10)
-        try check(answer.status == 200, "PATCH /config: \(answer.status) \(answer.body)")
-        for member in cluster.members {
-            try waitUntil("\(member.name) has no slots", within: 60, every: 0.3) {
-                try cluster.query(member, "select count(*) from pg_replication_slots") == "0"
-            }
         }
     }
 }

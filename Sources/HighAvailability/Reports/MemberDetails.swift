@@ -15,7 +15,6 @@ package struct MemberDetails: Sendable {
     package let unusedSlots: [String]
     /// How many more standbys a primary needs to satisfy its `synchronous_standby_names`.
     package let lackingStandbys: Int
-    package let isBackupRunning: Bool
     package let backupRuns: [BackupRun]
     /// How far the leader has archived the WAL.
     package let archiveEnd: LSN?
@@ -50,7 +49,6 @@ package struct MemberDetails: Sendable {
         let unused = json["slots"]?.array?.filter { $0["physical"]?.bool == true && $0["active"]?.bool == false }
         unusedSlots = unused?.compactMap { $0["name"]?.string } ?? []
         lackingStandbys = Int(clamping: json["lacking_standbys"]?.integer ?? 0)
-        isBackupRunning = json["archive"]?["backup_running"]?.bool == true
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
         func time(_ key: String) -> WallTime? {

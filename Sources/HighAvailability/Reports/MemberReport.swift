@@ -19,14 +19,11 @@ package struct MemberReport: Sendable {
     /// The application names of the standbys that it sends WAL to.
     package let receivers: [String]
     package let pendingRestartReason: JSONObject?
-    package let hasScheduledRestart: Bool
     /// Whether it publishes its zone as `site`.
     package let knowsSite: Bool
     package let knowsLeader: Bool
     package let isFailsafeActive: Bool
     package let storeLastSeen: WallTime?
-    /// Whether it hands over, or prepares to take over.
-    package let isSwitching: Bool
     package let job: String?
     package let progress: CopyProgress?
     package let health: ReportedHealth
@@ -68,12 +65,10 @@ package struct MemberReport: Sendable {
         replayedCommit = json["xlog"]?["replayed_timestamp"]?.string.flatMap(WallTime.parse)?.time
         receivers = json["replication"]?.array?.compactMap { $0["application_name"]?.string } ?? []
         pendingRestartReason = json["pending_restart_reason"]?.object
-        hasScheduledRestart = json["scheduled_restart"] != nil
         knowsSite = json["site"] != nil
         knowsLeader = json["cluster_unlocked"] == nil
         isFailsafeActive = json["failsafe_mode_is_active"]?.bool == true
         storeLastSeen = json["dcs_last_seen"]?.integer.map { WallTime(seconds: min(max($0, 0), 1 << 40)) }
-        isSwitching = own?["handover"] != nil || own?["candidacy"] != nil
         job = own?["job"]?.string
         progress = CopyProgress(own?["progress"])
         health = ReportedHealth(own)

@@ -4,7 +4,6 @@ import ClusterModel
 import ClusterReports
 import ClusterStore
 import ConfigurationTree
-import Glibc
 import HighAvailability
 import PostgresControl
 import SystemServices
@@ -30,9 +29,6 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
 
     @Option(help: ArgumentHelp("Seconds to wait for a moment at which the agent can be replaced.", valueName: "s"))
     var timeout = 60
-
-    @Flag(help: "For agents of 0.2.0 and older: a supervisor other than systemd restarts a killed agent at once.")
-    var supervised = false
 
     @Option(help: ConnectionOptions.reasonHelp) var reason: String?
 
@@ -123,19 +119,9 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
             }
             return hasEnded ? nil : "the old agent keeps running; its log has the reason"
         case 501?:
-            let restart = SupervisedRestart(agent: agent, document: member.document)
-            if let obstacle = await restart.obstacle() { return obstacle }
-            if !supervised { try await restart.requireSystemd() }
-            try restart.dropPrivileges()
-            if let why = await agent.objectionOfInstalledProgram() {
-                throw CommandFailure("\(why)\nNothing was changed")
-            }
-            // The check has taken time.
-            if let obstacle = await restart.obstacle() { return obstacle }
-            guard await member.agent()?.pid == agent.pid, kill(agent.pid, SIGKILL) == 0 else {
-                throw CommandFailure("the agent has exited in the meantime: repeat this command")
-            }
-            return nil
+            throw CommandFailure(
+                "the running agent cannot replace itself: run `matriarch pause --wait`, restart the agent, and run "
+                    + "`matriarch resume`")
         case 422?: throw CommandFailure("\(outcome.answer?.body ?? "")\nNothing was changed")
         default: throw CommandFailure("the agent refused the request: \(outcome.answer?.refusal ?? "")")
         }
@@ -168,7 +154,7 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
 }
 
 /// `matriarch upgrade check-agent`: the installed program's check before it replaces an agent. It gets the arguments and the
-/// environment of that agent. Agents of earlier releases run it, so its name and exit status must not change.
+/// environment of that agent. The previous release runs it, so its name and exit status must not change.
 struct UpgradeCheckAgentCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check-agent", abstract: "Check whether this program can replace the running agent.",
