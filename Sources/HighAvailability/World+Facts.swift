@@ -133,7 +133,7 @@ extension World {
         guard let leader = view?.leader, leader.name != me else { return nil }
         let member = view?.member(leader.name) ?? memory.lastLedView?.member(leader.name)
         guard let member, let url = member.connURL else { return nil }
-        var target = UpstreamTarget(name: leader.name, connURL: url, slot: slot(on: member), fence: leader.fence)
+        var target = UpstreamTarget(name: leader.name, connURL: url, slot: upstreamSlot, fence: leader.fence)
         target.login = login(knownAtUpstream: member.knowsLogins)
         return target
     }

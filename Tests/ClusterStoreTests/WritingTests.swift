@@ -137,6 +137,15 @@ import Testing
         #expect(try transaction(.putMember(member, exists: false)).compares == [])
     }
 
+    @Test(arguments: ["slots", "majority", "acknowledged", "restore_by_copy", "rolling_restart"])
+    func `a member announces each feature that the previous release asks for`(flag: String) {
+        var member = Member(name: "pg1", state: .running)
+        #expect(member.storedValue()[Member.ownField] == nil)
+        member.guardCoverage = .unfenced
+        let announced: Bool? = member.storedValue()[Member.ownField]?[flag]?.bool
+        #expect(announced == true)
+    }
+
     @Test func whatIsWrittenIsReadBackTheSame() throws {
         var member = Member(name: "größe 1", state: .running)
         member.role = .primary

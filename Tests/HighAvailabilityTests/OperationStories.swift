@@ -26,9 +26,9 @@ struct OperationStories {
         cluster.store.members[name] = key
     }
 
-    @Test func `a member that was upgraded since the last view does not prevent a rolling restart`() throws {
+    @Test func `a member that ran Patroni in the last view does not prevent a rolling restart`() throws {
         let (cluster, leader, others) = try calmCluster()
-        try mislead(cluster, leader, about: others[0]) { $0.knowsRollingRestart = false }
+        try mislead(cluster, leader, about: others[0]) { $0.guardCoverage = nil }
         let answer = answer(cluster, leader, .rollingRestart(.init()))
         #expect(answer?.code == .accepted, "\(answer?.text ?? "")")
     }

@@ -11,7 +11,6 @@ struct RollingRestartPlanTests {
             member.role = name == "a" ? .primary : .replica
             member.replicationState = name == "a" ? nil : .streaming
             member.guardCoverage = .guarded
-            member.knowsRollingRestart = true
             member.serverStart = "old"
             return member
         }
@@ -138,7 +137,6 @@ struct RollingRestartPlanTests {
     static let obstacles: [Case] = [
         Case("none", nil) { _ in },
         Case("a pause", "the cluster is paused") { $0.configuration = ["pause": true] },
-        Case("an older release", "b runs an older release") { $0.members[1].knowsRollingRestart = false },
         Case("Patroni", "c runs Patroni") { $0.members[2] = Member(name: "c", state: .running) },
         Case("strict mode with two standbys", nil) { $0.beStrict() },
         Case("strict mode with one standby", "commits would wait while b restarts") {

@@ -13,7 +13,7 @@ struct FailoverRiskTests {
         var leader = LogicalReplicationStatus()
         var standby = LogicalReplicationStatus()
         var awaited: AwaitedStandbys?
-        var olderMember: String?
+        var patroniMember: String?
         var standbyTags = JSONObject()
 
         init() {
@@ -33,10 +33,11 @@ struct FailoverRiskTests {
         }
 
         func risks() throws -> [FailoverRisk] {
+            let guarded: JSONObject = ["fence": "guarded"]
             let entries = [("pg1", "leader"), ("pg2", "replica")].map { name, role -> JSONValue in
                 [
                     "name": .string(name), "role": .string(role), "tags": .object(name == "pg2" ? standbyTags : [:]),
-                    "x_matriarch": ["acknowledged": .bool(name != olderMember)],
+                    "x_matriarch": .object(name == patroniMember ? JSONObject() : guarded),
                 ]
             }
             var report = try #require(ClusterReport(["members": .array(entries)] as JSONValue))
@@ -105,15 +106,15 @@ struct FailoverRiskTests {
         },
         Row("invalidated", ("invalidated", "resynchronize")) { $0.leader.slots[0].isLost = true },
         Row(
-            "an older standby", ("not known to have a ready copy", "streaming"),
-            ("release on pg2 ignores", "all members")
+            "a Patroni standby", ("not known to have a ready copy", "streaming"),
+            ("Patroni on pg2 ignores", "all members")
         ) {
             $0.useAsynchronousList()
-            ($0.olderMember, $0.standby.readyCopies) = ("pg2", [])
+            ($0.patroniMember, $0.standby.readyCopies) = ("pg2", [])
         },
-        Row("an older leader", ("it is not known whether", "all members")) {
+        Row("a Patroni leader", ("it is not known whether", "all members")) {
             $0.useAsynchronousList()
-            ($0.olderMember, $0.leader.slots) = ("pg1", [])
+            ($0.patroniMember, $0.leader.slots) = ("pg1", [])
         },
         Row("the setting before 17", ("no effect, because pg1 runs PostgreSQL 15", "upgrade")) {
             $0.useAsynchronousList()

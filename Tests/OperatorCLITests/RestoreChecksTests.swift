@@ -13,7 +13,7 @@ import Testing
     private func cluster() throws -> ClusterReport {
         var report = try #require(ClusterReport(.object(FakeCluster.cluster())))
         for index in report.members.indices {
-            report.members[index].key.knowsRestore = true
+            report.members[index].key.guardCoverage = .guarded
             report.members[index].say([
                 "state": "running", "replication_state": "streaming", "details": ["free_bytes": .integer(1 << 30)],
             ])
@@ -34,7 +34,7 @@ import Testing
             ("pg2 is not a member", { $0.members.remove(at: 1) }),
             ("pg2 cannot be promoted", { $0.members[1].key.tags = Tags(["nofailover": true]) }),
             ("pg3 does not respond", { $0.members[2].status = nil }),
-            ("pg3 runs Patroni", { $0.members[2].key.knowsRestore = false }),
+            ("pg3 runs Patroni", { $0.members[2].key.guardCoverage = nil }),
             ("pg3 does not stream", { $0.members[2].say(["replication_state": .null]) }),
             ("pg3 has only 1 MB", { $0.members[2].say(["details": ["free_bytes": .integer(1 << 20)]]) }),
         ]

@@ -36,7 +36,7 @@ import Testing
     ///   - own: more fields below `x_matriarch`, by the member's number.
     ///   - unknown: the members whose PostgreSQL does not answer its agent.
     private static func cluster(
-        own: [Int: JSONObject] = [:], unknown: Set<Int> = [], configuration: String = "{}", isOldRelease: Bool = false
+        own: [Int: JSONObject] = [:], unknown: Set<Int> = [], configuration: String = "{}", isPatroni: Bool = false
     ) -> FakeCluster {
         let fake = FakeCluster(nodes: ["pg1.yml": ConfigurationNode(.map([]), at: SourceMark(source: "pg1.yml"))])
         let guarded: JSONObject = ["fence": "guarded"]
@@ -45,8 +45,9 @@ import Testing
             let address = "http://10.0.0.\(number):8008/patroni"
             var entry: JSONObject = [
                 "name": .string("pg\(number)"), "role": "leader", "state": "running", "api_url": .string(address),
-                "timeline": 1, "x_matriarch": ["fence": "guarded", "acknowledged": .bool(!isOldRelease)],
+                "timeline": 1,
             ]
+            if !isPatroni { entry["x_matriarch"] = .object(guarded) }
             var status: JSONObject = [
                 "state": "running", "role": "primary", "timeline": 1, "database_system_identifier": "7277",
                 "server_version": 150_018, "xlog": ["location": 67_108_960],
@@ -207,10 +208,10 @@ import Testing
         #expect(fake.output.contains("(pg2 is stalled, and is assumed to remain stalled)"), "\(fake.output)")
     }
 
-    @Test func `a leader of an older release does not give way`() async {
-        let fake = Self.cluster(isOldRelease: true)
+    @Test func `a leader that runs Patroni does not give way`() async {
+        let fake = Self.cluster(isPatroni: true)
         #expect(await fake.run("what-if", "--stall-leader", url) == 1)
-        #expect(fake.output.contains("(pg1 runs Patroni or an older release"), "\(fake.output)")
+        #expect(fake.output.contains("(pg1 runs Patroni, which does not detect"), "\(fake.output)")
     }
 
     // MARK: - doctor
@@ -237,8 +238,8 @@ import Testing
         #expect(healthy == .replaced(mayLoseCommits: false))
         let chosen = try await Self.outlook(Self.cluster(), ["primary_stall_timeout": "5s"])
         #expect(chosen == .replaced(mayLoseCommits: true))
-        let old = try await Self.outlook(Self.cluster(isOldRelease: true))
-        #expect(old == .stays("pg1 runs Patroni or an older release"))
+        let patroni = try await Self.outlook(Self.cluster(isPatroni: true))
+        #expect(patroni == .stays("pg1 runs Patroni"))
         let paused = try await Self.outlook(Self.cluster(), ["pause": true])
         #expect(paused == .stays("the cluster is paused"))
         let alone = try await Self.outlook(Self.cluster(own: [2: Self.stall()]))

@@ -110,7 +110,8 @@ import Testing
             {"name":"pg2","role":"replica","state":"streaming","api_url":"http://10.0.0.2:8008/patroni",\
             "host":"10.0.0.2","port":5432,"timeline":5,"pending_restart":true,"tags":{"clonefrom":true},\
             "receive_lag":0,"receive_lsn":"0/4000060","replay_lag":96,"replay_lsn":"0/4000000",\
-            "lag":0,"lsn":"0/4000060","x_matriarch":{"fence":"guarded"}},\
+            "lag":0,"lsn":"0/4000060","x_matriarch":{"fence":"guarded",\
+            "slots":true,"majority":true,"acknowledged":true,"restore_by_copy":true,"rolling_restart":true}},\
             {"name":"pg3","role":"replica","state":"streaming","api_url":"http://10.0.0.3:8008/patroni",\
             "host":"::1","port":5432,"timeline":5,"receive_lag":96,"receive_lsn":"0/4000000",\
             "replay_lag":96,"replay_lsn":"0/4000000","lag":"unknown","lsn":"unknown"}],"scope":"demo"}

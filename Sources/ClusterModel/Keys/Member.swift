@@ -92,19 +92,11 @@ public struct Member: Hashable, Sendable {
     public var isPaused: Bool
     /// Matriarch only: absent if the member runs Patroni.
     public var guardCoverage: GuardCoverage?
-    /// Matriarch only: whether the member creates replication slots for its replicas. Release 0.1 does not.
-    public var makesSlots = false
     /// Matriarch only: whether the member, as a leader, wants to know its standbys by ``StandbyLogin/member(_:)``. Otherwise
     /// they log in under their own names, as administrators and their scripts expect.
     public var knowsLogins = false
     /// Matriarch only: why this primary completes commits without waiting for a standby, which rules out a takeover.
     public var localCommits: String?
-    /// Matriarch only: whether the member keeps the rules of `failsafe_majority`.
-    public var knowsMajority = false
-    /// Matriarch only: whether the member does not lead from below ``ClusterStatus/acknowledged``.
-    public var knowsAcknowledged = false
-    /// Matriarch only: whether the member follows the rules of an in-place restore.
-    public var knowsRestore = false
     /// Matriarch only: the restored timeline toward which the member replays, with data that had not reached the restore's target.
     public var replaysToRestore: Timeline?
     /// Matriarch only: see `PeerStatus.keepsTimeline`.
@@ -118,8 +110,6 @@ public struct Member: Hashable, Sendable {
     /// Matriarch only: how long a lease of the member lasts. A member that says so also takes part when the standbys end a
     /// silent leader's term (`takeover_after`).
     public var lease: Duration?
-    /// Matriarch only: whether the member takes part in a ``RollingRestartRecord``.
-    public var knowsRollingRestart = false
     /// Matriarch only: whether the member's release gives the mode `quorum` to a cluster that names none. Such a release also
     /// keeps a ``RememberedCluster``.
     package var knowsDefaultMode = false
@@ -182,15 +172,10 @@ public struct Member: Hashable, Sendable {
     public var own: JSONObject? {
         guard let guardCoverage else { return nil }
         var own: JSONObject = ["fence": .string(guardCoverage.rawValue)]
-        if makesSlots { own["slots"] = true }
+        // Release 0.5.0 turns each of these features off unless the members announce it. Later releases do not read them.
+        for flag in ["slots", "majority", "acknowledged", "restore_by_copy", "rolling_restart"] { own[flag] = true }
         if knowsLogins { own["logins"] = true }
         if let localCommits { own["local_commits"] = .string(localCommits) }
-        if knowsMajority { own["majority"] = true }
-        if knowsAcknowledged { own["acknowledged"] = true }
-        if knowsRestore {
-            own["restore"] = true
-            own["restore_by_copy"] = true
-        }
         if let replaysToRestore { own["replays_to_restore"] = .integer(Int64(replaysToRestore.number)) }
         if keepsTimeline { own["keeps_timeline"] = true }
         if let remoteTimeline { own["remote_timeline"] = .integer(Int64(remoteTimeline.number)) }
@@ -199,7 +184,6 @@ public struct Member: Hashable, Sendable {
         }
         if let copyProgress { own["progress"] = .object(copyProgress.object) }
         if let lease { own["lease_ms"] = .integer(lease.milliseconds) }
-        if knowsRollingRestart { own["rolling_restart"] = true }
         if knowsDefaultMode { own["default_mode"] = true }
         own["default_mode_obstacle"] = defaultModeObstacle.map(JSONValue.string)
         if let serverStart { own["server_start"] = .string(serverStart) }
@@ -311,17 +295,11 @@ public struct Member: Hashable, Sendable {
         member.isPaused = object["pause"]?.bool ?? false
         let own = object[Self.ownField]
         member.guardCoverage = own?["fence"]?.string.flatMap(GuardCoverage.init(rawValue:))
-        member.makesSlots = own?["slots"]?.bool ?? false
         member.knowsLogins = own?["logins"]?.bool ?? false
         member.localCommits = own?["local_commits"]?.string
-        member.knowsMajority = own?["majority"]?.bool ?? false
-        member.knowsAcknowledged = own?["acknowledged"]?.bool ?? false
-        // A release that publishes only `restore` would rewind its standby.
-        member.knowsRestore = own?["restore_by_copy"]?.bool ?? false
         member.replaysToRestore = Timeline(stored: own?["replays_to_restore"])
         member.copyProgress = CopyProgress(own?["progress"])
         member.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
-        member.knowsRollingRestart = own?["rolling_restart"]?.bool ?? false
         member.knowsDefaultMode = own?["default_mode"]?.bool ?? false
         member.defaultModeObstacle = own?["default_mode_obstacle"]?.string
         member.serverStart = own?["server_start"]?.string

@@ -30,7 +30,7 @@ package struct LivePicture: Sendable {
             known.keptFromLeadingBy = member.key.keptFromLeadingBy
             known.serverVersion = member.status?.serverVersion.flatMap { Int(exactly: $0) }
             known.answers = isUnreachable || member.status != nil
-            known.detectsStalls = member.detectsStalls
+            known.detectsStalls = member.isMatriarch
             if let stall = member.health.stall {
                 known.isStalled = !stall.isOwnCheck
                 known.failsOwnCheck = stall.isOwnCheck

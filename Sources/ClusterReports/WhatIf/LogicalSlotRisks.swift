@@ -41,10 +41,10 @@ struct LogicalSlotRisks {
 
     private var unreported: FailoverRisk? {
         let hasClients = settings.managesStandbySlots == true || settings.slots.contains { $0.kind == .logical }
-        guard hasClients, !leader.detectsStalls else { return nil }
+        guard hasClients, !leader.isMatriarch else { return nil }
         return FailoverRisk(
-            "the leader \(leader.name) runs Patroni or an older release, so it is not known whether logical replication "
-                + "clients are protected in a failover", remedy: "run this release on all members")
+            "the leader \(leader.name) runs Patroni, so it is not known whether logical replication "
+                + "clients are protected in a failover", remedy: "run Matriarch on all members")
     }
 
     private func risks(_ slot: Slot) -> [FailoverRisk] {
@@ -95,8 +95,8 @@ struct LogicalSlotRisks {
                     + "copies slots only from the primary. A member that is promoted without a copy loses the slot",
                 remedy: "remove the tag replicatefrom there, or add the tag nofailover")
         }
-        // Only a member of this release that responds reports its copies.
-        let isKnown = lacking.allSatisfy { $0.status != nil && $0.detectsStalls }
+        // Only a Matriarch member that responds reports its copies.
+        let isKnown = lacking.allSatisfy { $0.status != nil && $0.isMatriarch }
         return FailoverRisk(
             "the logical slot \(slot.name) \(isKnown ? "has no" : "is not known to have a") ready copy on "
                 + "\(lacking.map(\.name).joined(last: "and")). A member that is promoted without one loses the slot",
@@ -148,11 +148,11 @@ struct LogicalSlotRisks {
         if status.awaitedSlots.isEmpty || !isSynchronous && report.awaited == nil {
             return ("no standby is listed for it to wait for", "start or repair a standby")
         }
-        let older = isSynchronous ? [] : candidates.filter { !$0.detectsStalls }.map(\.name)
-        if older.isEmpty { return nil }
+        let patronis = isSynchronous ? [] : candidates.filter { !$0.isMatriarch }.map(\.name)
+        if patronis.isEmpty { return nil }
         return (
-            "Patroni or an older release on \(older.joined(last: "and")) ignores which standbys it waits for",
-            "run this release on all members, or turn on synchronous_mode"
+            "Patroni on \(patronis.joined(last: "and")) ignores which standbys it waits for",
+            "run Matriarch on all members, or turn on synchronous_mode"
         )
     }
 

@@ -57,7 +57,7 @@ enum StallLook {
         guard let leader = report.leader else { return .unknown("the cluster has no leader") }
         let name = leader.name
         if leader.status == nil { return .unknown("\(name) does not respond") }
-        if !leader.detectsStalls { return .stays("\(name) runs Patroni or an older release") }
+        if !leader.isMatriarch { return .stays("\(name) runs Patroni") }
         if report.members.count == 1 { return .stays("there is no standby") }
         if let why = leader.health.stall?.stays { return .stays(why) }
         if report.members.count > LivePicture.mostMembers { return .unknown("there are too many members to simulate") }

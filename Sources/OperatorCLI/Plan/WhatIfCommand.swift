@@ -114,7 +114,7 @@ package struct WhatIfCommand: AsyncParsableCommand {
     /// What the simulation cannot show about the stall of the leader.
     private static func remarks(onStalled leader: String, _ picture: ClusterPicture) -> [String] {
         if picture.members.contains(where: { $0.status.name == leader && !$0.detectsStalls }) {
-            return ["\(leader) runs Patroni or an older release, which does not detect a disk that hangs"]
+            return ["\(leader) runs Patroni, which does not detect a disk that hangs"]
         }
         if picture.stallLimit == .zero { return [] }
         var remarks: [String] = []

@@ -28,8 +28,8 @@ enum RestoreChecks {
             found.append("\(name) is not a member of the cluster: start its agent")
         }
         for member in report.members where member.status != nil {
-            if !member.key.knowsRestore {
-                found.append("\(member.name) runs Patroni or an older release of Matriarch: upgrade it")
+            if !member.key.isMatriarch {
+                found.append("\(member.name) runs Patroni: replace it with Matriarch")
             } else if let free = member.status?.details?.freeBytes, free < CopyDisks.walReserve, !mayBeDown(member) {
                 found.append("\(member.name) has only \(FreeSpace.size(free)) of free disk space: free some")
             }

@@ -15,7 +15,7 @@ package struct ClusterPicture: Sendable {
         package var isStalled = false
         /// It is stalled because the operator's own check fails.
         package var failsOwnCheck = false
-        /// False for Patroni and for release 0.2.0, which keep the leader key during a stall.
+        /// False for Patroni, which keeps the leader key during a stall.
         package var detectsStalls = true
 
         /// Its agent responds, but PostgreSQL is not running. The simulation keeps it down.
@@ -146,8 +146,6 @@ extension SimulatedCluster {
         entry.timeline = member.status.timeline
         entry.xlogLocation = member.status.position
         entry.guardCoverage = member.status.guardCoverage ?? .guarded
-        entry.makesSlots = true
-        entry.knowsMajority = member.status.guardCoverage != nil || !member.answers
         entry.keptFromLeadingBy = member.keptFromLeadingBy
         entry.session = session
         return entry

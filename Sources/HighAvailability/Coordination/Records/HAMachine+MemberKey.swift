@@ -99,10 +99,6 @@ extension World {
         // `patronictl pause --wait` returns when the keys report the pause, and operators then stop the agents.
         member.isPaused = isPaused && !awaitsSuspension
         member.guardCoverage = guardCoverage
-        member.makesSlots = true
-        member.knowsMajority = true
-        member.knowsAcknowledged = true
-        member.knowsRestore = true
         member.knowsLogins = marksLogins
         // Without such a PostgreSQL, no term may be ended early.
         let isSafe = sample.map { TakeoverReadiness.isSafe(serverVersion: $0.serverVersion) } ?? true
@@ -129,7 +125,6 @@ extension World {
         if case .clone? = job?.job { member.copyProgress = CopyProgress(job?.progress.map(JSONValue.object)) }
         if promotion.needsCheckpoint, isRunningPrimary { member.checkpointAfterPromote = false }
         member.scheduledRestart = describedRestart
-        member.knowsRollingRestart = true
         member.knowsDefaultMode = true
         member.defaultModeObstacle = ownDefaultModeObstacle
         member.serverStart = isServerUp ? sample?.postmasterStartTime : nil

@@ -114,9 +114,7 @@ extension World {
 extension ClusterView {
     /// Why a leader needs all members although `failsafe_majority` is on; nil if a majority is enough.
     package var majorityObstacle: String? {
-        if let other = self.members.first(where: { !$0.knowsMajority }) {
-            return "\(other.name) runs Patroni or an older release"
-        }
+        if let other = self.members.first(where: { !$0.isMatriarch }) { return "\(other.name) runs Patroni" }
         let urls = self.members.compactMap(\.apiURL)
         if urls.count < 3 { return "the cluster has fewer than three members" }
         // One agent would count twice.

@@ -230,7 +230,7 @@ extension HAMachine {
         let heirs = handover.candidates.filter { world.hasAllWAL($0, final) }
         guard !heirs.isEmpty else { return nil }
         let others = view.members.filter {
-            $0.knowsAcknowledged && view.sync.hasVoter($0.name) && !heirs.contains($0.name)
+            $0.isMatriarch && view.sync.hasVoter($0.name) && !heirs.contains($0.name)
         }
         return SyncState(leader: world.me, standbys: (heirs + others.map(\.name)).sorted())
     }

@@ -63,7 +63,7 @@ enum CutOverRules {
         if world.rollback.loss != nil { return "the store has lost data, which is still being written again" }
         if world.failsafe.isActive { return "the leader is running in failsafe mode" }
         // Such a member would not know that it cannot be promoted after the commit point.
-        return view.members.first { !$0.knowsRestore }.map { "\($0.name) runs Patroni or an older release" }
+        return view.members.first { !$0.isMatriarch }.map { "\($0.name) runs Patroni" }
     }
 
     static func obstacle(_ world: World, _ view: ClusterView, _ restore: RestoreRecord) -> String? {

@@ -135,10 +135,10 @@ package struct RollingRestartPlan: Sendable {
         if ClusterMode(configuration: configuration).isPaused {
             return "the cluster is paused: run `matriarch resume` first"
         }
-        guard let member = members.first(where: { !$0.knowsRollingRestart }) else { return nil }
+        guard let member = members.first(where: { !$0.isMatriarch }) else { return nil }
         return
-            "\(member.name) runs \(member.isMatriarch ? "an older release of Matriarch" : "Patroni"), which cannot take "
-            + "part: upgrade its agent first, or run `matriarch restart --role replica` and then `matriarch switchover`"
+            "\(member.name) runs Patroni, which cannot take part: replace it with Matriarch first, or run "
+            + "`matriarch restart --role replica` and then `matriarch switchover`"
     }
 
     private func wouldBlockCommits(_ step: Step) -> Bool {

@@ -52,7 +52,7 @@ extension World {
             !server.receiving.avoids(name, under: view?.leader?.fence), let member = view?.member(name),
             let url = member.connURL, member.state == .running
         {
-            var target = UpstreamTarget(name: name, connURL: url, slot: slot(on: member), fence: view?.leader?.fence)
+            var target = UpstreamTarget(name: name, connURL: url, slot: upstreamSlot, fence: view?.leader?.fence)
             target.login = login(knownAtUpstream: member.knowsLogins)
             return target
         }

@@ -211,12 +211,8 @@ extension World {
         return positions
     }
 
-    /// The slot that we stream through on a member; nil where there will be none.
-    func slot(on member: Member) -> String? {
-        // Release 0.1 makes no slots, and would refuse us.
-        guard settings.slots.isOn, member.makesSlots || !member.isMatriarch else { return nil }
-        return ReplicationSlot.name(forMember: me)
-    }
+    /// The slot that this member streams through on another one; nil if the members make no slots.
+    var upstreamSlot: String? { settings.slots.isOn ? ReplicationSlot.name(forMember: me) : nil }
 
     /// The furthest WAL of a timeline that a member is known to have.
     func position(of member: Member, on timeline: Timeline) -> LSN? {
