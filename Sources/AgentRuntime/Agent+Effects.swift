@@ -252,7 +252,7 @@ extension Agent {
                 }
             }
         // The store has the names too, unless a member leaves it while this agent is not running.
-        case .persistSlotNames(let names): persist(names + ReplicationSlot.ofAgent, as: .memberSlots)
+        case .persistSlotNames(let names): persist(names, as: .memberSlots)
         case .persistCompleteSlots(let slots):
             persist(slots.names.isEmpty ? [] : [slots.leader?.description ?? ""] + slots.names, as: .completeSlots)
         case .persistTwin(let timeline): persist(timeline.map { [$0.description] } ?? [], as: .twin)

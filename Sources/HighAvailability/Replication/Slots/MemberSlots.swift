@@ -22,7 +22,7 @@ package struct MemberSlots: Hashable, Sendable {
     /// More names than any server has slots for.
     static let mostNames = 1000
 
-    /// Earlier releases are told that the agent's own slots are members', so that they drop them after a downgrade.
+    /// Up to release 0.5.0, the file in `state_dir` lists the agent's own slots too.
     private static func mayBeOfMember(_ name: String) -> Bool {
         ReplicationSlot.isValid(name) && !ReplicationSlot.ofAgent.contains(name)
     }
