@@ -153,9 +153,6 @@ extension World {
 
     /// The objections to another member, by default in an election.
     func objections(to peer: PeerStatus, _ eligibility: Eligibility? = nil) -> [Objection] {
-        var peer = peer
-        // Older releases report this only in the store.
-        peer.keptFromLeadingBy = otherMembers.first { $0.name == peer.name }?.keptFromLeadingBy ?? []
         let found = (eligibility ?? Eligibility(self)).objections(to: peer)
         return peers.isUnreachable(peer.name) ? [.unreachable] + found : found
     }
