@@ -1,7 +1,7 @@
 import ClusterModel
 import Testing
 
-/// A zone in the keys of the store: Patroni's `site`, and the tag `zone` that release 0.2.0 reads.
+/// A zone in the keys of the store: Patroni's `site`, and the tag `zone`.
 struct SiteTests {
     @Test(
         arguments: [

@@ -113,7 +113,7 @@ struct SlotCopyTests {
         }
         #expect(objection(ready: [], isUnproven: false) == .unprovenSlots("feed"), "the standby has not heard of it")
         #expect(objection(ready: ["feed"], isUnproven: true) == nil, "it waits for a slot that the leader lacks")
-        #expect(objection(ready: nil, isUnproven: true) == .unprovenSlots(""), "an older release")
+        #expect(objection(ready: nil, isUnproven: true) == .unprovenSlots(""), "without the list, its own word counts")
         #expect(objection(ready: nil, isUnproven: false) == nil)
     }
 

@@ -267,13 +267,13 @@ struct SynchronousStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
-    /// A Patroni, and a release that does not know better, keep the member's own name.
+    /// A Patroni keeps the member's own name.
     @Test func `a member that shares its name for good is replaced, and people are told once`() throws {
         let (cluster, leader, others) = try cluster(.on)
         let standby = try #require(cluster.storeCopy.sync?.value.standbys.first)
         let other = try #require(others.first { $0 != standby })
         cluster.strangers = [standby]
-        // An agent of an older release: its key in the store does not say that it knows the names.
+        // Like a Patroni's, its key in the store does not say that it knows the names.
         for _ in 0..<200 {
             cluster.store.members[standby]?.value.knownAsOld()
             cluster[standby].postgres.run?.login = nil

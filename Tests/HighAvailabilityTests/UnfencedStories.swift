@@ -81,7 +81,7 @@ struct UnfencedStories {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(5))
         pause(cluster, true)
         cluster.killAgent(cluster[leader])
-        // An older release writes no record. The members that remember the leader do.
+        // The store has no record. The members that remember the leader do.
         if !isRecorded { cluster.store.status?.value.unfenced = nil }
         cluster.run(for: .seconds(10))
         for name in others { cluster.restartAgent(cluster[name]) }

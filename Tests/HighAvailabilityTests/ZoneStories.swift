@@ -171,7 +171,7 @@ struct ZoneStories {
 
     /// pg3 in zone b has the higher priority, and pg2 is in the last leader's zone a.
     @Test(arguments: [
-        ("nothing", "pg2"), ("preferred_zone", "pg3"), ("an older release", "pg3"), ("more WAL", "pg3"),
+        ("nothing", "pg2"), ("preferred_zone", "pg3"), ("a member without a site", "pg3"), ("more WAL", "pg3"),
         ("a switchover to the site", "pg3"), ("no current_site", "pg3"),
     ])
     func `two members agree on which of them goes first`(difference: String, winner: String) throws {
@@ -189,7 +189,7 @@ struct ZoneStories {
             (peer.timeline, peer.position) = (sample.timeline, wal(other))
             switch difference {
             case "preferred_zone": world.settings.preferredZone = PreferredZone("b", after: .zero)
-            case "an older release": world.changeView { $0.members[0].knowsSite = false }
+            case "a member without a site": world.changeView { $0.members[0].knowsSite = false }
             case "no current_site": world.changeView { $0.status?.leaderZone = nil }
             case "a switchover to the site":
                 world.changeView {

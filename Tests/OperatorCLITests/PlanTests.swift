@@ -142,7 +142,7 @@ import Testing
     private static let twoVoters = SyncState(leader: "pg1", quorum: 1, standbys: ["pg2", "pg3"])
     private static let oneVoter = SyncState(leader: "pg1", standbys: ["pg2"])
 
-    /// Without `sync`, the report is that of Patroni or of release 0.3.0.
+    /// Without `sync`, the report is that of Patroni.
     @Test(arguments: [[], [1], [3], [1, 3]] as [Set<Int>], [twoVoters, nil])
     func aFailoverWithoutTheOtherVoterMayLoseCommits(expired: Set<Int>, sync: SyncState?) async throws {
         let fake = Self.cluster(

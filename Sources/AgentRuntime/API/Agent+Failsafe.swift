@@ -8,7 +8,7 @@ extension Agent {
         post(FailsafeExchange.body(of: request), "/failsafe", addresses, request.lasts == .zero ? nil : id, limit)
     }
 
-    /// This has a path of its own, because an older release would take it for a request for a grant.
+    /// This has a path of its own, because Patroni would take it for a request for a grant.
     func askToTurnAway(_ id: EffectID, _ addresses: [PeerAddress], _ request: TurnAwayRequest, within limit: Duration) {
         let body: JSONValue = ["name": .string(request.candidate), "term": .string(request.fence.description)]
         post(body, "/turn-away", addresses, id, limit)

@@ -14,7 +14,7 @@ extension PeerClient {
             guard let document = (try? JSONValue.parse(answer.body))?.object,
                 let name = document["patroni"]?["name"]?.string,
                 let site = SiteReport(json: document[Member.ownField]?["site"])
-            else { return .none("\(url) runs Patroni or an older release, or has not read its store yet") }
+            else { return .none("\(url) runs Patroni, or has not read its store yet") }
             return .member(PeerStatus.read(name: name, document: document, askedAt: askedAt), site)
         }
     }

@@ -308,7 +308,7 @@ public struct PromotionRecords: Hashable, Sendable {
     static let readLimit = 1000
     private static let noTerm = Fence(era: 0, number: 0)
 
-    /// A reservation is stored as a promotion without a term, so that older releases skip its number too.
+    /// A reservation is stored as a promotion without a term, so that its number is skipped like any other.
     public func storedValue() -> JSONValue {
         let all = records.merging(restores.mapValues { Record(leader: $0.member, fence: Self.noTerm) }) { made, _ in
             made

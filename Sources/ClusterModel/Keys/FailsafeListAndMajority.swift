@@ -5,8 +5,8 @@ public struct FailsafeList: Hashable, Sendable {
     /// The leader that needs only a majority of them; nil if a leader needs all.
     public var majorityLeader: String?
 
-    /// In a list for a majority, this stands before each name but the leader's. No name has a slash. So Patroni and
-    /// older releases, which do not know the rule, do not find themselves in the list and stay out of the race.
+    /// In a list for a majority, this stands before each name but the leader's. No name has a slash. So Patroni,
+    /// which does not know the rule, does not find itself in the list and stays out of the race.
     private static let mark = "majority/"
 
     public init(_ members: [String: String], majorityLeader: String? = nil) {

@@ -29,7 +29,7 @@ package struct RememberedCluster: Hashable, Sendable {
     package func awaitedMembers(keys: [Member], answer: (String) -> PeerStatus?) -> [String] {
         members.subtracting([leader]).filter { name in
             guard let peer = answer(name) else { return true }
-            // Patroni and older releases do not remember the cluster, so the timeline has to tell.
+            // Patroni and release 0.5.0 do not remember the cluster, so the timeline has to tell.
             if keys.contains(where: { $0.name == name && !$0.knowsDefaultMode }) { return peer.timeline == nil }
             return peer.lostCluster?.systemIdentifier != systemIdentifier
         }.sorted()

@@ -45,7 +45,7 @@ public struct PeerStatus: Hashable, Sendable {
     public var walClients: [WALClient] = []
     /// Matriarch only: the member has left the last leader's stream, and receives nothing from it any more.
     public var hasLetGo = false
-    /// Matriarch only: the version of `/sync` for which the member has let go; nil: it is of an older release.
+    /// Matriarch only: the version of `/sync` for which the member has let go; nil if it does not see that key.
     public var ballot: EntryVersion?
     /// Matriarch only: the term whose leader does not answer the member; nil if it does.
     public var silentTerm: Fence?
@@ -60,8 +60,7 @@ public struct PeerStatus: Hashable, Sendable {
     package var keepsTimeline = false
     /// Matriarch only, in a standby cluster: the timeline that the member has seen to come from the remote cluster.
     package var remoteTimeline: Timeline?
-    /// Matriarch only: the permanent and failover slots from which logical clients could continue on the member; nil if its release
-    /// does not report them.
+    /// Matriarch only: the permanent and failover slots from which logical clients could continue on the member.
     public var readySlots: [String]?
     /// Matriarch only: why the member, as the leader, has refused the last switchover or failover.
     public var refusedSwitchover: String?

@@ -110,7 +110,7 @@ package struct ClusterReport: Sendable {
     package var zones: [Zone]
     /// In asynchronous mode, the only members that may lead, if logical replication clients wait for them.
     package var awaited: AwaitedStandbys?
-    /// The key `sync` in the synchronous modes. Patroni and releases before 0.4.0 do not report it.
+    /// The key `sync` in the synchronous modes. Patroni does not report it.
     package var sync: SyncState?
     package var slotWarnings: [SlotWarning]
     package var crashFailover: CrashFailover?

@@ -7,7 +7,7 @@ package struct MemberDetails: Sendable {
     package let decision: Int64?
     /// The free space on all disks of its data together.
     package let freeBytes: UInt64?
-    /// The free space on the disk of `pg_wal`; nil in older releases.
+    /// The free space on the disk of `pg_wal`; nil in release 0.5.0.
     package let freeForWAL: UInt64?
     /// The disk with the least free space, if that is too little.
     package let shortDisk: FreeSpace?
@@ -27,13 +27,13 @@ package struct MemberDetails: Sendable {
     /// The same for each member that does not respond.
     package let silentMembers: [String: Duration]
     package let storeRefusal: String?
-    /// Empty if PostgreSQL is not running, and in older releases.
+    /// Empty if PostgreSQL is not running.
     package let parameters: [ServerParameter]
     package let failedTrials: [FailedTrial]
     /// These change when its PostgreSQL or its REST API may accept a login that it has refused. They have no other meaning.
     package let admission: String?
     package let reloads: Int64?
-    /// Whether its `pg_hba.conf` changes with its role; nil in older releases.
+    /// Whether its `pg_hba.conf` changes with its role; nil if it does not say.
     package let hasRulesByRole: Bool?
     /// How the last callback that told a role has failed; nil if it has not.
     package let failedCallback: String?
@@ -160,7 +160,7 @@ package struct MemberActivity: Sendable {
 }
 
 extension MemberActivity {
-    /// Reads a response to `GET /decisions`; nil for Patroni and for older releases.
+    /// Reads a response to `GET /decisions`; nil for Patroni.
     package init?(decisions: JSONValue?) {
         guard let json = decisions?["now"], let rule = json["rule"]?.string else { return nil }
         let line = ReportedHealth.line

@@ -43,7 +43,7 @@ package struct ReportedHealth: Hashable, Sendable {
 }
 
 extension ReportedHealth {
-    /// Reads Matriarch's own fields. Empty for a member that does not answer, or runs Patroni or release 0.2.0.
+    /// Reads Matriarch's own fields. Empty for a member that does not answer, or runs Patroni.
     package init(_ own: JSONValue?) {
         self.init()
         guard let own else { return }

@@ -48,7 +48,7 @@ extension ClusterAccess {
     }
 
     private static let unsupported = CommandFailure(
-        "the member runs Patroni or an older release, which cannot restore in place: upgrade all members first")
+        "the member runs Patroni, which cannot restore in place: run Matriarch on all members first")
 
     private func changeRestore(_ method: String, _ members: [ClusterReport.Member], path: String, body: JSONValue?)
         async throws -> RestoreRecord

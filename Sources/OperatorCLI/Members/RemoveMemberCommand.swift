@@ -32,8 +32,7 @@ package struct RemoveMemberCommand: AsyncParsableCommand {
             let answer = try await access.first(
                 "POST", of: [leader], path: "/remove-member", body: ["name": .string(member)], within: .seconds(35))
             if answer.status == 501 {
-                throw CommandFailure(
-                    "the leader \(leader.name) runs Patroni or an older release, which cannot remove a member")
+                throw CommandFailure("the leader \(leader.name) runs Patroni, which cannot remove a member")
             }
             guard answer.status == 200 else { throw CommandFailure(answer.message) }
             CommandEnvironment.current.writeLine("Success: \(answer.message)")

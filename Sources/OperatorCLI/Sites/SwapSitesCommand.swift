@@ -117,7 +117,7 @@ package struct SwapSitesCommand: AsyncParsableCommand {
             throw CommandFailure(
                 leader.status == nil
                     ? "the leader \(leader.name) does not respond"
-                    : "the leader \(leader.name) runs Patroni or an older release, which cannot check a swap")
+                    : "the leader \(leader.name) runs Patroni, which cannot check a swap")
         }
         if ours.urls.contains(where: theirs.urls.contains) {
             throw CommandFailure("the other site's address is that of this site")

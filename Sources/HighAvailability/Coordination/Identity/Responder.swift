@@ -67,7 +67,7 @@ extension World {
         return theirs != registered && theirs != systemIdentifier
     }
 
-    /// A failsafe grant from Patroni or an older release names nobody. It does not count while the status at that address
+    /// A failsafe grant from Patroni names nobody. It does not count while the status at that address
     /// is another agent's.
     func verified(_ answer: GrantAnswer, from name: String) -> GrantAnswer {
         peers.occupants[name].flatMap(mismatch(in:)).map(GrantAnswer.silent) ?? answer

@@ -2,7 +2,7 @@ import ClusterModel
 
 /// What a member remembers for the roster, in case it becomes the leader.
 struct RosterMemory: Hashable, Sendable {
-    /// The last roster in the store. Patroni and older releases drop it when they lead, and a store can lose it.
+    /// The last roster in the store. Patroni drops it when it leads, and a store can lose it.
     private(set) var roster = Roster()
     /// When each member's key was last in the store.
     private(set) var lastSeen: [String: WallTime] = [:]

@@ -58,7 +58,7 @@ package enum LeaderRecord: Hashable, Sendable {
 
     private static func configuration(_ world: World, _ now: Leading) -> Plan {
         let unchanged: [ClusterCondition] = [.leaderIsOurs, .configurationVersion(now.view.configurationVersion)]
-        // Patroni and older releases heed the key `failsafe` only with that setting.
+        // Patroni heeds the key `failsafe` only with that setting.
         if var configuration = now.view.configuration, ClusterMode.wantsMajority(configuration), !world.isFailsafeOn,
             world.rollback.loss == nil
         {

@@ -20,7 +20,7 @@ public enum TakeoverReadiness {
         }
         if view.migration?.isUnderWay == true { found.append("the cluster is moving to another store") }
         for member in view.members where member.lease == nil {
-            let what = member.isMatriarch ? "an older release, or a PostgreSQL that needs a minor update" : "Patroni"
+            let what = member.isMatriarch ? "a PostgreSQL that needs a minor update" : "Patroni"
             found.append("\(member.name) runs \(what)")
         }
         if view.member(leader) == nil { found.append("the leader has no member key in the store") }

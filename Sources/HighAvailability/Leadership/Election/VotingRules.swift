@@ -105,7 +105,8 @@ enum VotingRules {
         // Whoever takes the leader key changes the version of `/sync`, and our own transaction compares it. So no leader
         // came in between, however old the answer is.
         if let ballot = peer.ballot { return peer.hasLetGo && ballot == world.view?.syncVersion }
-        // An older release names no ballot, and a Patroni does not say whether it has left the stream.
+        // A voter names no ballot if it has not read the store, or if the store has lost `/sync`. A Patroni does not say whether
+        // it has left the stream.
         return world.peers.answer(of: peer.name, since: free) != nil && (peer.hasLetGo || peer.guardCoverage == nil)
     }
 }

@@ -10,7 +10,7 @@ enum HandoverRules {
     static let catchUpLimit: Duration = .seconds(5)
     /// How long the checkpoint before the stop may take. A longer one is not waited for.
     static let checkpointLimit: Duration = .seconds(60)
-    /// How long a candidate has to answer the notice. An older release never does.
+    /// How long a candidate has to answer the notice.
     static let noticeLimit: Duration = .milliseconds(250)
     /// How long it has to get ready, unless its replay catches up. A follower of ZooKeeper confirms a session only after more
     /// than a tick.

@@ -91,7 +91,7 @@ enum BackupRules {
         }
         if let since = world.backupDuty.unattendedSince, world.now - since > BackupDuty.lostAfter {
             found.append(
-                ("", "no backup command is run, because the leader runs Patroni or an older release of Matriarch"))
+                ("", "no backup command is run, because the leader runs Patroni"))
         }
         return found
     }
@@ -132,7 +132,7 @@ extension World {
         settings.backups?.schedule == nil ? nil : archive.report.isKnown && archive.report.failure == nil
     }
 
-    /// Whether this member decides when a job runs. That is the leader's task. One that runs Patroni or an older release does not
+    /// Whether this member decides when a job runs. That is the leader's task. One that runs Patroni does not
     /// know the job of `wal_archive`, so the member with the fewest failures stands in.
     func schedules(_ job: BackupJob) -> Bool {
         if term != nil { return true }

@@ -24,7 +24,7 @@ package struct Partnership: Hashable, Sendable {
 
     /// The most addresses of a site.
     package static let mostAddresses = 32
-    /// The `standby_cluster` of a replaced site. It brings no WAL, and Patroni and older releases obey it too.
+    /// The `standby_cluster` of a replaced site. It brings no WAL, and Patroni obeys it too.
     private static let idleCommand = Mask.idleCommand
 
     /// `partner.urls`

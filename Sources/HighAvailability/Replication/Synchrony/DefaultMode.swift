@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// The coming change of a cluster that names no `synchronous_mode` to `quorum`.
 ///
-/// The mode is written into the store, because Patroni and older releases take a missing key for "off".
+/// The mode is written into the store, because Patroni and release 0.5.0 take a missing key for "off".
 package struct DefaultMode: Hashable, Sendable {
     package static let key = "synchronous_mode"
     /// How long nothing must have held the change up.
