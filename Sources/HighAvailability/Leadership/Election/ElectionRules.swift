@@ -214,7 +214,7 @@ enum ElectionRules {
     )? {
         let mine = (sample.timeline, sample.position)
         for peer in heard where world.isEligible(peer) {
-            let theirs = (world.timeline(of: peer) ?? Timeline(0), peer.position ?? .zero)
+            let theirs = world.progress(of: peer)
             if theirs > mine {
                 return (
                     peer,
@@ -233,15 +233,11 @@ enum ElectionRules {
     private static func preference(for peer: PeerStatus, _ world: World) -> String? {
         let own = world.ownRank
         let other = world.rank(of: peer)
-        // An older release does not compare the copies, so both members would wait for each other.
-        let moreCopies = peer.readySlots.map { $0.count - world.readySlots.count } ?? 0
-        guard (other.host, moreCopies, other.zone, other.priority) > (own.host, 0, own.zone, own.priority) else {
-            return nil
-        }
+        guard other > own else { return nil }
         if other.host > own.host, let why = world.obstacles.first?.text ?? world.databases.mismatches.first {
             return "\(why): leaving the leader key to \(peer.name)"
         }
-        if moreCopies > 0 {
+        if other.slotCopies > own.slotCopies {
             return
                 "\(peer.name) has the same data and more usable copies of logical slots: leaving the leader key to that member"
         }

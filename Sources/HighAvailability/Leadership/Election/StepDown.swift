@@ -286,15 +286,6 @@ extension World {
         return syncBeforePromotion ?? syncInForce
     }
 
-    /// The order of an election: by WAL, then by ``Rank``.
-    fileprivate func isLessLikelyToWin(_ one: PeerStatus, than other: PeerStatus) -> Bool {
-        func order(_ peer: PeerStatus) -> (LSN, Int, Int, Int64) {
-            let rank = rank(of: peer)
-            return (clusterPosition(of: peer), rank.host, rank.zone, rank.priority)
-        }
-        return order(one) == order(other) ? one.name > other.name : order(one) < order(other)
-    }
-
     /// WAL beyond the end of a timeline is not the cluster's.
     private func clusterPosition(of peer: PeerStatus) -> LSN {
         let position = peer.position ?? .zero

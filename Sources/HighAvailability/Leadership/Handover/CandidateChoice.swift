@@ -63,13 +63,15 @@ enum CandidateChoice {
     static func notice(_ world: World, among candidates: [String]) -> HandoverNotice? {
         // Among equals, one that has prepared stays the candidate. Otherwise it is one whose queries need not be cancelled.
         let named = world.succession.notice?.candidate
-        func rank(_ peer: PeerStatus) -> (Int, Int, Int64, Int) {
-            let rank = world.rank(of: peer)
-            return (rank.host, rank.zone, rank.priority, peer.name == named || !peer.isReplayBehind ? 1 : 0)
+        func order(_ peer: PeerStatus) -> (Rank, Int) {
+            var rank = world.rank(of: peer)
+            // `candidates` has compared the copies with this leader's slots. A copy of a dropped slot is no merit.
+            rank.slotCopies = 0
+            return (rank, peer.name == named || !peer.isReplayBehind ? 1 : 0)
         }
         let ordered = candidates.filter { $0 == named } + candidates.filter { $0 != named }
         guard let term = world.term, !world.isPaused,
-            let best = ordered.compactMap({ world.peers[$0] }).max(by: { rank($0) < rank($1) }),
+            let best = ordered.compactMap({ world.peers[$0] }).max(by: { order($0) < order($1) }),
             // A Patroni says nothing of a guard.
             best.guardCoverage != nil
         else { return nil }
