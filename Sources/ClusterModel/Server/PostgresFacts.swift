@@ -216,8 +216,13 @@ public struct PostgresSample: Hashable, Sendable {
 
     /// The position for comparing members: written on a primary, the higher of received and replayed on a standby.
     public var position: LSN {
-        if !isInRecovery { return writeLSN ?? .zero }
-        return max(receiveLSN ?? .zero, replayLSN ?? .zero)
+        Self.comparablePosition(isInRecovery: isInRecovery, written: writeLSN, received: receiveLSN, replayed: replayLSN)
+    }
+
+    /// The same for the positions that another member reports.
+    package static func comparablePosition(isInRecovery: Bool, written: LSN?, received: LSN?, replayed: LSN?) -> LSN {
+        if !isInRecovery { return written ?? .zero }
+        return max(received ?? .zero, replayed ?? .zero)
     }
 
     /// How many bytes a standby has received and not replayed. A promotion replays them first.

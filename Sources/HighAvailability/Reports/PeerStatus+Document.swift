@@ -50,8 +50,9 @@ extension PeerStatus {
             let location = position("location")
             let isPrimary = location > .zero || status.role == .primary
             status.isInRecovery = !isPrimary
-            status.position =
-                isPrimary ? location : max(position("received_location"), position("replayed_location"))
+            status.position = PostgresSample.comparablePosition(
+                isInRecovery: !isPrimary, written: location, received: position("received_location"),
+                replayed: position("replayed_location"))
             if let replayed = LSN(stored: log["replayed_location"]), !isPrimary {
                 status.receivedPosition = position("received_location")
                 status.replayBacklog = position("received_location").bytes(aheadOf: replayed)
