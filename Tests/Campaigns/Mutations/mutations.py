@@ -79,7 +79,7 @@ ROLLBACK = "HighAvailability/Coordination/ReturnedStore/HAMachine+Rollback.swift
 SESSIONCHANGE = "HighAvailability/Coordination/Store/HAMachine+SessionChange.swift"
 SIMULATEDSTORE = "Simulation/Cluster/SimulatedCluster+Store.swift"
 STALL = "HighAvailability/PostgreSQL/Health/StallRules.swift"
-STEPDOWN = "HighAvailability/Leadership/Election/StepDown.swift"
+STEPDOWN = "HighAvailability/Leadership/Lease/StepDown.swift"
 STEPDOWN_VOTES = "        guard sync.quorum > 0, let voters = terms.voters else { return nil }\n"
 STEPDOWN_ANSWER = "    func answer(_ world: World) -> Answer {\n"
 STANDSTILL = "HighAvailability/PostgreSQL/Server/Standstill.swift"

@@ -171,15 +171,6 @@ extension World {
         return now < deadlines.finish
     }
 
-    /// The `/sync` that decides who may lead: without the synchronous mode none, and after a loss the one before it.
-    package var syncInForce: SyncState {
-        guard let view, isSynchronous else { return SyncState() }
-        if let loss = rollback.loss, loss.before.syncVersion != nil, view.syncVersion == loss.found.syncVersion {
-            return loss.before.sync
-        }
-        return view.sync
-    }
-
     /// Whether the standbys have ended the term for which a leader asks. With grants it would go on although no standby streams
     /// from it, and no other member would lead.
     func hasLeft(_ request: GrantRequest) -> Bool {

@@ -1,7 +1,16 @@
-import ClusterModel
+package import ClusterModel
 
 /// For which standbys commits may wait, and with which `synchronous_standby_names` a server starts or is promoted.
 extension World {
+    /// The `/sync` that decides who may lead: without the synchronous mode none, and after a loss the one before it.
+    package var syncInForce: SyncState {
+        guard let view, isSynchronous else { return SyncState() }
+        if let loss = rollback.loss, loss.before.syncVersion != nil, view.syncVersion == loss.found.syncVersion {
+            return loss.before.sync
+        }
+        return view.sync
+    }
+
     /// Whether commits or logical replication clients wait for the standbys of this leader.
     var watchesStandbys: Bool { term != nil && (settings.synchronous.isOn || managesStandbySlots) }
 
