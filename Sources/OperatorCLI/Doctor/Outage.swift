@@ -37,10 +37,6 @@ struct TakeoverFacts: Hashable, Sendable {
     /// What the simulation needs beyond the waits of the rules, as for WAL that the next leader has yet to replay.
     var delay = Duration.zero
 
-    /// A leader that is cut off stops PostgreSQL so long after the standbys' timeout, and its sessions then take a moment to end.
-    private static let grace = Duration.milliseconds(1500)
-    private static let stopping = Duration.milliseconds(100)
-
     var isOn: Bool { after.map { $0 > .zero } ?? false }
 
     /// The outage in whole seconds, if the host is lost just after it has renewed a lease of this length.
@@ -49,7 +45,8 @@ struct TakeoverFacts: Hashable, Sendable {
         var end = Outage.End.leaseExpiry
         if let after, isOn, obstacles.isEmpty, timeout * caution < lease {
             // The standbys wait until a leader that is only cut off has missed a heartbeat and stopped.
-            wait = timeout * caution + after / 3 + Self.grace + Self.stopping
+            let stop: Duration = TakeoverReadiness.grace + TakeoverReadiness.stopTakes
+            wait = timeout * caution + TakeoverReadiness.heartbeatInterval(timeout: after) + stop
             end = .takeover
         }
         return Outage(duration: .seconds((wait + Outage.election).seconds.rounded()) + delay, end: end)
@@ -102,8 +99,8 @@ extension TakeoverFacts {
         guard let leader = picture.leader else { return }
         lease = view.member(leader)?.lease ?? view.members.compactMap(\.lease).reduce(live.ttl, max)
         if isOn, let stop = picture.members.first(where: { $0.status.name == leader })?.status.stopsIsolatedAfter {
-            caution = max(
-                1, (stop - Self.grace) / TakeoverReadiness.timeout(configured, standbys: standbys.count, view))
+            let usual = TakeoverReadiness.timeout(configured, standbys: standbys.count, view)
+            caution = max(1, (stop - TakeoverReadiness.grace) / usual)
         }
     }
 

@@ -14,10 +14,6 @@ struct Isolation: Hashable, Sendable {
     }
 
     static let askInterval: Duration = .seconds(1)
-    /// Added to the standbys' delay, so that a leader that they would not have replaced has time to get an answer.
-    fileprivate static let grace: Duration = .milliseconds(1500)
-    /// How long the sessions take to end. The new leader's claim and promotion add to that.
-    fileprivate static let stopTakes: Duration = .milliseconds(100)
 
     private(set) var search: Search?
     /// When this leader decided to stop PostgreSQL; nil if it may run.
@@ -77,14 +73,14 @@ extension World {
     /// How long this leader may reach nobody before it stops PostgreSQL; nil if it does not do that.
     var stopsIsolatedAfter: Duration? {
         guard mayTakeOver, term != nil, let view else { return nil }
-        return TakeoverReadiness.timeout(takeoverTimeout, standbys: otherMembers.count, view) + Isolation.grace
+        return TakeoverReadiness.timeout(takeoverTimeout, standbys: otherMembers.count, view) + TakeoverReadiness.grace
     }
 
     /// How long after its last heartbeat a leader that reaches nobody may still answer clients. It may have been cut off just
     /// before the next heartbeat.
     func isolatedAnswerTime(of leader: String?) -> Duration {
-        let patience = leader.flatMap { peers[$0]?.stopsIsolatedAfter } ?? takeoverTimeout + Isolation.grace
-        return heartbeatInterval + patience + Isolation.stopTakes
+        let patience = leader.flatMap { peers[$0]?.stopsIsolatedAfter } ?? takeoverTimeout + TakeoverReadiness.grace
+        return heartbeatInterval + patience + TakeoverReadiness.stopTakes
     }
 
     /// Whether none of the other agents is heard, although they could take over.

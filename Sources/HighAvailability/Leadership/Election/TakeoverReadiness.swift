@@ -2,6 +2,13 @@ package import ClusterModel
 
 /// What a cluster needs for takeovers. The rules and `doctor` both ask this.
 public enum TakeoverReadiness {
+    /// How much longer than the standbys an isolated leader waits, so that one that they would not have replaced gets an answer.
+    package static let grace: Duration = .milliseconds(1500)
+    /// How long its sessions then take to end. The new leader's claim and promotion add to that.
+    package static let stopTakes: Duration = .milliseconds(100)
+
+    package static func heartbeatInterval(timeout: Duration) -> Duration { max(.milliseconds(50), timeout / 3) }
+
     /// Whether the first commits after a start of PostgreSQL wait for standbys. They do since these releases.
     public static func isSafe(serverVersion version: Int) -> Bool {
         let least = [13: 21, 14: 18, 15: 13, 16: 9, 17: 5]

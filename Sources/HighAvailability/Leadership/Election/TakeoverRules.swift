@@ -158,7 +158,7 @@ extension World {
         return heartbeatInterval
     }
 
-    var heartbeatInterval: Duration { max(.milliseconds(50), (observedTimeout ?? .zero) / 3) }
+    var heartbeatInterval: Duration { TakeoverReadiness.heartbeatInterval(timeout: observedTimeout ?? .zero) }
 
     /// From when the silence of a member counts. It may send heartbeats more often than ``heartbeatInterval`` asks for, so
     /// never before its last word. If it sends them less often, it may have been cut off long after that word.
