@@ -216,7 +216,8 @@ public struct PostgresSample: Hashable, Sendable {
 
     /// The position for comparing members: written on a primary, the higher of received and replayed on a standby.
     public var position: LSN {
-        Self.comparablePosition(isInRecovery: isInRecovery, written: writeLSN, received: receiveLSN, replayed: replayLSN)
+        Self.comparablePosition(
+            isInRecovery: isInRecovery, written: writeLSN, received: receiveLSN, replayed: replayLSN)
     }
 
     /// The same for the positions that another member reports.

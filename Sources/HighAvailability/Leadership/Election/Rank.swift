@@ -17,7 +17,9 @@ struct Rank: Comparable {
 /// The order of candidates: by their data, then by ``Rank``.
 extension World {
     /// How far a member's data goes. A later timeline goes before more WAL.
-    func progress(of peer: PeerStatus) -> (Timeline, LSN) { (timeline(of: peer) ?? Timeline(0), peer.position ?? .zero) }
+    func progress(of peer: PeerStatus) -> (Timeline, LSN) {
+        (timeline(of: peer) ?? Timeline(0), peer.position ?? .zero)
+    }
 
     /// Among equals any may win an election. The name only makes the answer steady.
     func isLessLikelyToWin(_ one: PeerStatus, than other: PeerStatus) -> Bool {
