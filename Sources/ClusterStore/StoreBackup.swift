@@ -86,7 +86,7 @@ package struct StoreBackup: Hashable, Sendable {
             }
             if let text = value.string {
                 entries[key] = Array(text.utf8)
-            } else if let bytes = value["hex"]?.string.flatMap(Self.bytes(hex:)) {
+            } else if let bytes = value["hex"]?.string.flatMap({ Hexadecimal.bytes($0) }) {
                 entries[key] = bytes
             } else {
                 throw Problem("entries: the value of '\(key)' is neither text nor {\"hex\": ...}")
@@ -101,7 +101,7 @@ package struct StoreBackup: Hashable, Sendable {
             if let text = String(validating: value, as: UTF8.self) {
                 stored[key] = .string(text)
             } else {
-                stored[key] = ["hex": .string(Self.hex(value))]
+                stored[key] = ["hex": .string(Hexadecimal.text(value))]
             }
         }
         let document: JSONObject = [
@@ -111,24 +111,6 @@ package struct StoreBackup: Hashable, Sendable {
             "left_out": .array(leftOut.map(JSONValue.string)),
         ]
         return JSONValue.object(document).serializedPretty() + "\n"
-    }
-
-    private static func hex(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef")
-        return String(bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] })
-    }
-
-    private static func bytes(hex: String) -> [UInt8]? {
-        let digits = Array(hex.utf8)
-        guard digits.count.isMultiple(of: 2) else { return nil }
-        var bytes: [UInt8] = []
-        for index in stride(from: 0, to: digits.count, by: 2) {
-            guard let byte = UInt8(String(decoding: digits[index...index + 1], as: UTF8.self), radix: 16) else {
-                return nil
-            }
-            bytes.append(byte)
-        }
-        return bytes
     }
 
     // MARK: - Restoring

@@ -108,8 +108,8 @@ package final class PeerClient: Sendable {
             let settings = credentials.withLock { $0.settings }
             for case (let name, let text?) in [("operator", settings.operatorName), ("reason", settings.reason)]
             where method != "GET" {
-                let encoded = text.utf8.prefix(300).map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16) }
-                request.headers.add(name: "x-matriarch-" + name, value: encoded.joined())
+                let encoded = PercentEncoding.encode(text.utf8.prefix(300)) { _ in false }
+                request.headers.add(name: "x-matriarch-" + name, value: encoded)
             }
             let deadline = SystemClock.now() + within
             var answer = try await execute(request, within: within)

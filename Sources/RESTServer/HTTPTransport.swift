@@ -31,7 +31,9 @@ struct HTTPTransport: Sendable {
         let body = BodyReader(request.body)
         let patience = settings.bodyTimeout
         func header(_ name: String) -> String? {
-            request.head.headerFields.first { $0.name.canonicalName == name }.map { QueryItems.decoded($0.value) }
+            request.head.headerFields.first { $0.name.canonicalName == name }.map {
+                PercentEncoding.decodeQuery($0.value)
+            }
         }
         let asked = RESTRequest(
             method: request.method.rawValue, path: parts.first.map(String.init) ?? "/",

@@ -1,3 +1,4 @@
+import ClusterModel
 import PluginInterfaces
 
 /// One request of Consul's HTTP API.
@@ -40,21 +41,8 @@ struct ConsulCall: Sendable {
     static func encoded(key: String) -> String { encoded(key, keeping: "/") }
 
     private static func encoded(_ text: String, keeping kept: String) -> String {
-        let digits = Array("0123456789ABCDEF".utf8)
-        var bytes: [UInt8] = []
-        for byte in text.utf8 {
-            switch byte {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "_"), UInt8(ascii: "."),
-                UInt8(ascii: "~"):
-                bytes.append(byte)
-            case _ where kept.utf8.contains(byte):
-                bytes.append(byte)
-            default:
-                bytes += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        let plain = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~" + kept
+        return PercentEncoding.encode(text.utf8, uppercase: true) { plain.utf8.contains($0) }
     }
 }
 

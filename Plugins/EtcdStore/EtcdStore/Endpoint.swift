@@ -59,9 +59,9 @@ struct EndpointText: Hashable, Sendable {
         var place = authority
         if let at = authority.lastIndex(of: "@") {
             let parts = authority[..<at].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-            user = parts.first.flatMap { Self.unescaped($0) }
+            user = parts.first.flatMap { PercentEncoding.decode($0) }
             if parts.count == 2 {
-                guard let plain = Self.unescaped(parts[1]) else { return nil }
+                guard let plain = PercentEncoding.decode(parts[1]) else { return nil }
                 password = Secret(plain)
             }
             if user == nil || user == "" { return nil }
@@ -70,21 +70,5 @@ struct EndpointText: Hashable, Sendable {
         guard let address = HostAddress(place) else { return nil }
         host = address.host
         port = address.port
-    }
-
-    /// Decodes %xx escapes; nil if one is invalid.
-    private static func unescaped(_ text: Substring) -> String? {
-        var bytes: [UInt8] = []
-        var rest = Array(text.utf8)[...]
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            guard let escaped = Hexadecimal.byte(rest.prefix(2)) else { return nil }
-            bytes.append(escaped)
-            rest = rest.dropFirst(2)
-        }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }

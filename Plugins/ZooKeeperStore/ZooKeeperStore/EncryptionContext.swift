@@ -1,4 +1,5 @@
 #if ZooKeeper
+    import ClusterModel
     import ConfigurationTree
     import Glibc
     import NIOCore
@@ -37,19 +38,9 @@
                 throw SettingProblem(key: error.file.rawValue, message: error.message)
             }
             if let path = settings.certificateFile, let expiry = tls.certificate?.notValidAfter, expiry < time(nil) {
-                throw SettingProblem(
-                    key: "cert", message: "\(path) has expired (\(Self.date(expiry))); renew the certificate")
+                let date = WallTime(seconds: Int64(expiry)).iso8601(fractionDigits: 0, separator: " ", zone: " UTC")
+                throw SettingProblem(key: "cert", message: "\(path) has expired (\(date)); renew the certificate")
             }
-        }
-
-        /// A date and time for display.
-        static func date(_ seconds: Int) -> String {
-            var time = time_t(seconds)
-            var parts = tm()
-            guard gmtime_r(&time, &parts) != nil else { return "\(seconds)" }
-            var text = [CChar](repeating: 0, count: 64)
-            let count = strftime(&text, text.count, "%Y-%m-%d %H:%M:%S UTC", &parts)
-            return String(decoding: text.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
         }
     }
 #endif

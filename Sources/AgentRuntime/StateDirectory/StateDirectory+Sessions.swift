@@ -20,7 +20,8 @@ extension StateDirectory {
     /// The session saved since the last boot of this host; an older one is invalid.
     func session(_ name: String = "session") -> SavedSession? {
         guard let value = sessionRecord(name), value["boot"]?.string == Self.boot,
-            value["machine"]?.string == Self.machine, let session = value["session"]?.string.flatMap(Self.bytes(hex:))
+            value["machine"]?.string == Self.machine,
+            let session = value["session"]?.string.flatMap({ Hexadecimal.bytes($0) })
         else { return nil }
         let lifetime = value["ttl_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         return SavedSession(
@@ -30,7 +31,7 @@ extension StateDirectory {
     func save(_ session: SavedSession, as name: String = "session") throws(AgentError) {
         var object: JSONObject = [
             "boot": .string(Self.boot), "machine": .string(Self.machine),
-            "session": .string(Self.hex(session.resumption)),
+            "session": .string(Hexadecimal.text(session.resumption)),
         ]
         object["lock"] = lockIdentity.map(JSONValue.string)
         if let member = session.origin.name { object["member"] = .string(member) }
@@ -61,24 +62,4 @@ extension StateDirectory {
 
     /// A copy has another inode, and a snapshot another device. A restart of a container changes neither of a file in a volume.
     private var lockIdentity: String? { Files.facts(path + "/agent.lock").map { "\($0.device):\($0.inode)" } }
-
-    private static func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { byte in
-            let digits = String(byte, radix: 16)
-            return digits.count == 1 ? "0" + digits : digits
-        }.joined()
-    }
-
-    private static func bytes(hex: String) -> [UInt8]? {
-        let digits = Array(hex.utf8)
-        guard digits.count % 2 == 0 else { return nil }
-        var result: [UInt8] = []
-        for index in stride(from: 0, to: digits.count, by: 2) {
-            guard let byte = UInt8(String(decoding: digits[index..<index + 2], as: UTF8.self), radix: 16) else {
-                return nil
-            }
-            result.append(byte)
-        }
-        return result
-    }
 }

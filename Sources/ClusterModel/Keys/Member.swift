@@ -252,7 +252,7 @@ public struct Member: Hashable, Sendable {
             member.connURL = parts.first.map(String.init)
             if parts.count == 2 {
                 for pair in parts[1].split(separator: "&") where pair.hasPrefix("application_name=") {
-                    member.apiURL = restURL(percentDecoded(pair.dropFirst("application_name=".count)))
+                    member.apiURL = restURL(PercentEncoding.decodeQuery(pair.dropFirst("application_name=".count)))
                 }
             }
             return (member, problems)
@@ -318,19 +318,4 @@ public struct Member: Hashable, Sendable {
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
         return (member, problems)
     }
-}
-
-/// Decodes the percent escapes of a query value; invalid escapes stay unchanged.
-private func percentDecoded(_ text: Substring) -> String {
-    var output: [UInt8] = []
-    var rest = Array(text.utf8)[...]
-    while let byte = rest.popFirst() {
-        if byte == UInt8(ascii: "%"), let value = Hexadecimal.byte(rest.prefix(2)) {
-            rest = rest.dropFirst(2)
-            output.append(value)
-        } else {
-            output.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-        }
-    }
-    return String(decoding: output, as: UTF8.self)
 }

@@ -11,6 +11,18 @@ public enum Hexadecimal {
         return UInt8(String(decoding: Array(digits), as: UTF8.self), radix: 16)
     }
 
+    /// The bytes that pairs of digits represent; nil for any other text.
+    public static func bytes(_ text: some StringProtocol) -> [UInt8]? {
+        let digits = Array(text.utf8)
+        let bytes = stride(from: 0, to: digits.count - 1, by: 2).compactMap { byte(digits[$0..<$0 + 2]) }
+        return 2 * bytes.count == digits.count ? bytes : nil
+    }
+
+    /// Two digits for each byte.
+    public static func text(_ bytes: [UInt8], uppercase: Bool = false) -> String {
+        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: uppercase) }.joined()
+    }
+
     /// The number that up to eight digits represent; nil for any other text.
     public static func number(_ digits: some StringProtocol) -> UInt32? {
         guard !digits.isEmpty, digits.utf8.allSatisfy(isDigit) else { return nil }

@@ -86,14 +86,7 @@ package struct RemoteServer: Hashable, Sendable {
 
     /// The content is plain text, or possibly hexadecimal if its type is bytea.
     static func plainText(_ text: String) -> String {
-        guard text.hasPrefix("\\x") else { return text }
-        var bytes: [UInt8] = []
-        var digits = text.utf8.dropFirst(2)
-        while digits.count >= 2 {
-            guard let byte = UInt8(String(decoding: digits.prefix(2), as: UTF8.self), radix: 16) else { return text }
-            bytes.append(byte)
-            digits = digits.dropFirst(2)
-        }
+        guard text.hasPrefix("\\x"), let bytes = Hexadecimal.bytes(text.dropFirst(2)) else { return text }
         return String(decoding: bytes, as: UTF8.self)
     }
 

@@ -1,5 +1,6 @@
 #if ZooKeeper
     import CKerberos
+    import ClusterModel
     import ConfigurationTree
     import Synchronization
 
@@ -19,7 +20,7 @@
 
         init(
             user: String, password: Secret, address: String = "zookeeper/zk-sasl-md5",
-            ownNonce: String = hex((0..<16).map { _ in .random(in: 0...255) })
+            ownNonce: String = Hexadecimal.text((0..<16).map { _ in .random(in: 0...255) })
         ) {
             self.user = user
             self.password = password
@@ -47,10 +48,10 @@
                 guard let nonce = fields["nonce"] else { throw .notOffered }
                 let realm = fields["realm"] ?? ""
                 let secret = try Self.md5([user, realm, password.value].map(Self.bytes).joined(separator: [0x3A]))
-                let key = Self.hex(try Self.md5(secret + ":\(nonce):\(ownNonce)".utf8))
+                let key = Hexadecimal.text(try Self.md5(secret + ":\(nonce):\(ownNonce)".utf8))
                 func digest(_ method: String) throws(LoginProblem) -> String {
-                    let request = Self.hex(try Self.md5("\(method):\(address)".utf8))
-                    return Self.hex(try Self.md5("\(key):\(nonce):00000001:\(ownNonce):auth:\(request)".utf8))
+                    let request = Hexadecimal.text(try Self.md5("\(method):\(address)".utf8))
+                    return Hexadecimal.text(try Self.md5("\(key):\(nonce):00000001:\(ownNonce):auth:\(request)".utf8))
                 }
                 let proof = try digest("")
                 phase.withLock { $0 = .answered(proof: proof) }
@@ -103,10 +104,6 @@
         private static func bytes(_ text: String) -> [UInt8] {
             let narrow = text.unicodeScalars.compactMap { UInt8(exactly: $0.value) }
             return narrow.count == text.unicodeScalars.count ? narrow : Array(text.utf8)
-        }
-
-        static func hex(_ bytes: [UInt8]) -> String {
-            bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         }
 
         private static func md5(_ bytes: some Sequence<UInt8>) throws(LoginProblem) -> [UInt8] {
