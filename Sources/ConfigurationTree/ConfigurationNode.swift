@@ -84,6 +84,14 @@ public struct ConfigurationComplaint: Error, Hashable, Sendable, CustomStringCon
         self.message = message
     }
 
+    /// A complaint about a key of the section at `path`, or about the whole section if the key is nil.
+    public init(
+        _ severity: Severity = .error, key: String?, in section: ConfigurationNode, path: String, _ message: String
+    ) {
+        let mark = key.flatMap { section[$0]?.mark } ?? section.mark
+        self.init(severity, at: mark, path: key.map { "\(path).\($0)" } ?? path, message)
+    }
+
     public var description: String {
         "\(mark): \(path.isEmpty ? "" : path + ": ")\(message)"
     }

@@ -17,9 +17,7 @@ extension ConsulClusterStore {
         func complaint(
             _ key: String?, _ message: String, _ severity: ConfigurationComplaint.Severity = .error
         ) -> ConfigurationComplaint {
-            ConfigurationComplaint(
-                severity, at: key.flatMap { section[$0]?.mark } ?? section.mark,
-                path: Self.section + (key.map { "." + $0 } ?? ""), message)
+            ConfigurationComplaint(severity, key: key, in: section, path: Self.section, message)
         }
         let former = settings.withLock { $0 }
         let trial: ConsulClient

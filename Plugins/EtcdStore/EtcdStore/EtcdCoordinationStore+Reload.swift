@@ -14,9 +14,7 @@ extension EtcdCoordinationStore {
         let (read, complaints) = EtcdSettings.read(section, path: Self.section)
         guard var wanted = read else { return .refused(complaints) }
         func refused(_ key: String?, _ message: String) -> StoreReconfiguration {
-            let mark = key.flatMap { section[$0]?.mark } ?? section.mark
-            let path = Self.section + (key.map { "." + $0 } ?? "")
-            return .refused(complaints + [ConfigurationComplaint(at: mark, path: path, message)])
+            .refused(complaints + [ConfigurationComplaint(key: key, in: section, path: Self.section, message)])
         }
         let former = cluster.settings
         // Keep what the section does not set.

@@ -41,10 +41,8 @@ extension EtcdSettings {
     static func complaint(
         unreadable section: ConfigurationNode, path: String, _ error: any Error
     ) -> ConfigurationComplaint {
-        guard let problem = error as? TLSFileProblem else {
-            return ConfigurationComplaint(at: section.mark, path: path, "\(error)")
-        }
-        let key = problem.file.rawValue
-        return ConfigurationComplaint(at: section[key]?.mark ?? section.mark, path: "\(path).\(key)", problem.message)
+        let problem = error as? TLSFileProblem
+        let message = problem?.message ?? "\(error)"
+        return ConfigurationComplaint(key: problem?.file.rawValue, in: section, path: path, message)
     }
 }

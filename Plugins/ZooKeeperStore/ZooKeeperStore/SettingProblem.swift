@@ -10,7 +10,7 @@
         func complaint(
             _ section: ConfigurationNode, path: String, _ severity: ConfigurationComplaint.Severity = .error
         ) -> ConfigurationComplaint {
-            ConfigurationComplaint(severity, at: section[key]?.mark ?? section.mark, path: "\(path).\(key)", message)
+            ConfigurationComplaint(severity, key: key, in: section, path: path, message)
         }
     }
 #endif
