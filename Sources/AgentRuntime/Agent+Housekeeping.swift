@@ -41,6 +41,7 @@ extension Agent {
             await listKeptData()
             if lockout != nil { await checkAccess() }
             await seekStrayTimeline()
+            _ = await rotate(ServerLog.ofGuard(in: setup.settings.stateDirectory))
         }
     }
 
@@ -48,19 +49,24 @@ extension Agent {
     private func rotateServerLog() async {
         while await nextRound(every: .seconds(4), isNeeded: false) {
             let log = ServerLog(path: runner.logFile, limit: local.log.fileSize, count: local.log.fileCount)
-            let failure = await blocking { () -> String? in
-                do throws(AgentError) {
-                    try log.keepSmall()
-                    return nil
-                } catch {
-                    return "\(error)"
-                }
-            }
-            guard let failure else { continue }
-            logger.warning("\(failure)")
+            if await rotate(log) { continue }
             // Each attempt takes what space is left for a moment.
             try? await Task.sleep(for: .seconds(60))
         }
+    }
+
+    /// Rotates a log if it is too large. Returns false after a failure, which it reports.
+    private func rotate(_ log: ServerLog) async -> Bool {
+        let failure = await blocking { () -> String? in
+            do throws(AgentError) {
+                try log.keepSmall()
+                return nil
+            } catch {
+                return "\(error)"
+            }
+        }
+        if let failure { logger.warning("\(failure)") }
+        return failure == nil
     }
 
     /// Tells the machine which diverged data is kept. It decides what may go.

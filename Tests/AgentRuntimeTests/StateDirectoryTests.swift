@@ -169,6 +169,23 @@ struct StateDirectoryTests {
         }
     }
 
+    @Test func `the guard's log is rotated while it is open, and one copy is kept`() throws {
+        try withPlace { place in
+            let log = ServerLog.ofGuard(in: place)
+            let file = try #require(fopen("\(place)/guard.log", "a"))
+            defer { fclose(file) }
+            let flood = String(repeating: "x", count: log.limit + 1)
+            for text in [flood, flood, "later"] {
+                fputs(text, file)
+                fflush(file)
+                try log.keepSmall()
+            }
+            #expect(
+                try FileManager.default.contentsOfDirectory(atPath: place).sorted() == ["guard.log", "guard.log.1"])
+            #expect(try String(contentsOfFile: "\(place)/guard.log", encoding: .utf8) == "later")
+        }
+    }
+
     @Test func `an agent that cannot write the configured pgpass uses its own`() throws {
         try withPlace { place in
             var settings = Settings(

@@ -1,9 +1,9 @@
 import Glibc
 import Logging
 
-/// The file for PostgreSQL's standard output and error. The agent limits its size.
+/// The file for the standard output and error of PostgreSQL or of the guard. The agent limits its size.
 ///
-/// PostgreSQL keeps the file open for appending. So the agent copies its content to numbered files (`<path>.1` is the
+/// The writer keeps the file open for appending. So the agent copies its content to numbered files (`<path>.1` is the
 /// newest) and then truncates it.
 struct ServerLog: Sendable {
     var path: String
@@ -11,6 +11,11 @@ struct ServerLog: Sendable {
     var limit: Int
     /// The number of old files to keep.
     var count: Int
+
+    /// The guard takes no part in the rotation, so it cannot be delayed by it, and may be of any release.
+    static func ofGuard(in stateDirectory: String) -> ServerLog {
+        ServerLog(path: stateDirectory + "/guard.log", limit: 256 << 10, count: 1)
+    }
 
     /// Blocks. Throws if the copy fails; the file then grows to twice the size before it is truncated anyway.
     func keepSmall() throws(AgentError) {
