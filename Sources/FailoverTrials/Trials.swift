@@ -28,6 +28,7 @@ package struct Trials: Sendable {
         await trials.tryPrograms()
         await trials.tryServer()
         await trials.tryArchive()
+        await trials.tryStoreCertificates()
         await trials.look(at: "the scripts") { $0.failedScripts }
         await trials.look(at: "the libraries") { $0.missingLibraries + $0.refusedPlugins }
         await trials.look(at: "PostgreSQL's certificates") { $0.failedCertificates(at: SystemClock.wallTime()) }

@@ -1,7 +1,8 @@
 package import ClusterModel
 import NIOSSL
+import NetworkClients
 
-/// When the certificate in a file expires.
+/// When the certificate in a file or of a server expires.
 package struct CertificateEnd: Hashable, Sendable {
     private static let longestNotice: Duration = .seconds(14 * 86_400)
 
@@ -17,8 +18,19 @@ package struct CertificateEnd: Hashable, Sendable {
         // The owner's own comes first; those that have signed it follow.
         let last = isAuthority ? found.max { $0.notValidAfter < $1.notValidAfter } : found.first
         guard let last else { return nil }
-        end = WallTime(seconds: Int64(last.notValidAfter))
-        notice = min(Self.longestNotice, (end - WallTime(seconds: Int64(last.notValidBefore))) / 4)
+        self.init(last)
+    }
+
+    private init(_ certificate: NIOSSLCertificate) {
+        end = WallTime(seconds: Int64(certificate.notValidAfter))
+        notice = min(Self.longestNotice, (end - WallTime(seconds: Int64(certificate.notValidBefore))) / 4)
+    }
+
+    /// The end of a server's own certificate; nil if it presents none in time. The server gets no credentials.
+    package static func presented(by server: HostAddress, within limit: Duration) async -> CertificateEnd? {
+        guard let port = server.port else { return nil }
+        let chain = await PresentedCertificates.of(server.host, port: port, within: limit)
+        return chain.first.map { CertificateEnd($0) }
     }
 
     /// The message to report at the given time; nil if there is no problem.

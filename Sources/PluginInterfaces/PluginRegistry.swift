@@ -1,4 +1,4 @@
-import ClusterModel
+public import ClusterModel
 public import ConfigurationTree
 public import Logging
 
@@ -56,9 +56,16 @@ public protocol StoreFactory: Sendable {
     /// By default, `SECTION://HOST:PORT/NAMESPACE` becomes `hosts: [HOST:PORT]`. Implement it if your section has other keys.
     /// Throws if the URL does not name a store of this kind; the error should show one that does.
     func location(of url: StoreURL) throws(PluginFailure) -> StoreLocation
+    /// The servers in the section that use TLS, with their ports. Connects to nothing.
+    ///
+    /// The agent warns before their certificates expire. To see those, it begins a TLS handshake about once an hour.
+    func encryptedServers(_ section: ConfigurationNode) -> [HostAddress]
 }
 
 extension StoreFactory {
+    /// For stores without TLS.
+    public func encryptedServers(_ section: ConfigurationNode) -> [HostAddress] { [] }
+
     /// For stores that have servers: those exist or do not answer.
     public func isMissing(_ section: ConfigurationNode) throws(StoreError) -> Bool { false }
 

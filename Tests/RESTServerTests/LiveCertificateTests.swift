@@ -123,6 +123,17 @@ import Testing
         }
     }
 
+    @Test func `the end of a server's certificate is seen without a client certificate`() async throws {
+        try await files.issue("old", key: "server", .expired)
+        try files.install("old.crt", as: "api.crt")
+        try await serving { base, _ in
+            let address = try #require(ServiceURL(base)).address
+            let end = await CertificateEnd.presented(by: address, within: .seconds(60))
+            let text = end?.complaint("of it", at: WallTime(seconds: 1_700_000_000))
+            #expect(text == "the certificate of it \(expired)")
+        }
+    }
+
     @Test func `the metric has the expiry of the certificate in use`() async throws {
         #expect(!MetricsDocument.make(status: Sample.primary(), now: Sample.now).contains("certificate_expiry"))
         try await files.issue("old", key: "server", .expired)

@@ -189,5 +189,13 @@
                     section(["scheme": scalar("https"), "cacert": scalar("/no/such/ca.pem")]), context)
             } throws: { "\($0)".contains("c.yml:1:1: consul: consul.cacert: cannot read /no/such/ca.pem") }
         }
+
+        @Test func `only servers with TLS have their certificates watched`() {
+            let plain = ConsulStoreFactory().encryptedServers(section(["host": scalar("a:1")]))
+            #expect(plain.isEmpty)
+            let encrypted = ConsulStoreFactory().encryptedServers(
+                section(["host": scalar("a:1"), "scheme": scalar("https")]))
+            #expect(encrypted.map(\.description) == ["a:1"])
+        }
     }
 #endif

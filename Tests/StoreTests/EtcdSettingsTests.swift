@@ -203,5 +203,13 @@
             }
             #expect(EtcdStoreFactory().check(node).isEmpty)
         }
+
+        @Test func `only servers with TLS have their certificates watched`() {
+            let plain = EtcdStoreFactory().encryptedServers(section(["hosts": list("a")]))
+            #expect(plain.isEmpty)
+            let encrypted = EtcdStoreFactory().encryptedServers(
+                section(["hosts": list("a", "[::1]:1"), "protocol": text("https")]))
+            #expect(encrypted.map(\.description) == ["a:2379", "[::1]:1"])
+        }
     }
 #endif

@@ -195,5 +195,13 @@
                 ])
             #expect(read(["hosts": scalar("zk1")]).settings?.accessList == [.world])
         }
+
+        @Test func `only servers with TLS have their certificates watched`() {
+            let plain = ZooKeeperStoreFactory().encryptedServers(map(["hosts": list("a")]))
+            #expect(plain.isEmpty)
+            let encrypted = ZooKeeperStoreFactory().encryptedServers(
+                map(["hosts": list("a", "[::1]:1"), "use_ssl": scalar("true")]))
+            #expect(encrypted.map(\.description) == ["a:2181", "[::1]:1"])
+        }
     }
 #endif

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import ConfigurationTree
 package import PluginInterfaces
 
@@ -18,6 +18,11 @@ package struct ConsulStoreFactory: StoreFactory {
 
     package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         ConsulSettings.read(section, path: self.section).complaints
+    }
+
+    package func encryptedServers(_ section: ConfigurationNode) -> [HostAddress] {
+        let endpoints = ConsulSettings.read(section, path: self.section).settings?.endpoints ?? []
+        return endpoints.filter(\.isEncrypted).compactMap { ServiceURL($0.description)?.address }
     }
 
     package func makeStore(

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import ConfigurationTree
 import NetworkClients
 package import PluginInterfaces
@@ -20,6 +20,11 @@ package struct EtcdStoreFactory: StoreFactory {
 
     package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         EtcdSettings.read(section, path: self.section).complaints
+    }
+
+    package func encryptedServers(_ section: ConfigurationNode) -> [HostAddress] {
+        let endpoints = EtcdSettings.read(section, path: self.section).settings?.endpoints ?? []
+        return endpoints.filter(\.isSecure).compactMap { ServiceURL($0.url)?.address }
     }
 
     package func makeStore(

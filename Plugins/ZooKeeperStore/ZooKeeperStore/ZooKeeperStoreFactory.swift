@@ -1,5 +1,5 @@
 #if ZooKeeper
-    import ClusterModel
+    package import ClusterModel
     package import ConfigurationTree
     package import PluginInterfaces
 
@@ -30,6 +30,12 @@
                 complaints.append(error.complaint(section, path: self.section, .warning))
             }
             return complaints
+        }
+
+        package func encryptedServers(_ section: ConfigurationNode) -> [HostAddress] {
+            let (settings, _) = ZooKeeperSettings.read(section, path: self.section)
+            guard let settings, settings.encryption != nil else { return [] }
+            return settings.servers.compactMap { HostAddress($0.isIPv6 ? "[\($0.host)]:\($0.port)" : $0.description) }
         }
 
         package func makeStore(
