@@ -40,10 +40,7 @@ package struct Responder: Hashable, Sendable {
 
     /// A name or a scope as the value of an HTTP header. Such values are compared without being decoded.
     package static func headerValue(_ text: String) -> String {
-        text.utf8.map { byte in
-            let isPlain = byte > 0x20 && byte < 0x7F && byte != UInt8(ascii: "%")
-            return isPlain ? String(UnicodeScalar(byte)) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16)
-        }.joined()
+        PercentEncoding.encode(text.utf8) { $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "%") }
     }
 }
 
