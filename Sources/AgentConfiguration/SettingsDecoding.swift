@@ -71,12 +71,6 @@ struct SettingsDecoding {
         if let section = reader.reader(for: "guard") {
             settings.guardProcess.executable = section.string("executable")
         }
-        if reader.has("accept_unsupported") {
-            reader.allow("accept_unsupported")
-            reader.warn(
-                "accept_unsupported",
-                "has no effect any more, because all settings that it applied to are now supported: remove it")
-        }
         // For the archive's plugin, which checks it.
         reader.allow("wal_archive")
         if let section = reader.reader(for: "diverged_data") {

@@ -38,7 +38,6 @@ struct RunCommand: AsyncParsableCommand {
         let registry = Plugins.registry
         let environment = ConfigurationReading.environmentVariables()
         let serviceManager = ServiceManager(environment)
-        if socket != nil { serviceManager?.allowForStart() }
         let began = SystemClock.now()
         // A service manager starts a failed agent again within moments, which is too soon if nothing has changed.
         func pause() {

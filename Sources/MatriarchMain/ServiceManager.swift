@@ -87,11 +87,6 @@ final class ServiceManager: Sendable {
         }
     }
 
-    /// Gives this program time to start, until `watch()` sends its timeout. Agents of earlier releases leave theirs in force.
-    func allowForStart() {
-        if isWatching { tell(.limit(Self.startLimit)) }
-    }
-
     /// Calls `replace` with a timeout in force that lets a new program start, because the service manager keeps the timeout
     /// across `execve`. Restores the agent's own timeout if `replace` returns.
     ///
@@ -105,7 +100,7 @@ final class ServiceManager: Sendable {
                 if let limit = watchdog.limit { tell(.limit(limit)) }
             }
         }
-        allowForStart()
+        tell(.limit(Self.startLimit))
         let isSent = await blocking(within: .seconds(1)) { [queue] in queue.sync { true } }
         return isSent == true ? await replace() : "systemd does not respond"
     }

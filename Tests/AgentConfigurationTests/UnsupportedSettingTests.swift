@@ -57,10 +57,4 @@ import Testing
     @Test func `every key of the dynamic configuration is carried out`() {
         #expect(SettingsTable.rows.filter { $0.place == .cluster && $0.unsupported != nil }.map(\.key) == [])
     }
-
-    @Test func `accept_unsupported, which release 0.1 had, can go`() {
-        let complaints = Samples.load(Samples.minimal + "accept_unsupported: [watchdog.mode]").complaints
-        #expect(complaints.map(\.path) == ["accept_unsupported"])
-        #expect(complaints.first?.message.hasSuffix("remove it") == true)
-    }
 }

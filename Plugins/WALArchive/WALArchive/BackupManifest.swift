@@ -84,7 +84,6 @@ struct BackupManifest {
 
     /// Of a string of hexadecimal digits.
     private static func bytes(_ value: JSONValue?) -> [UInt8]? {
-        guard let digits = value?.string.map({ Array($0.utf8) }) else { return nil }
-        return stride(from: 0, to: digits.count - 1, by: 2).compactMap { Hexadecimal.byte(digits[$0...$0 + 1]) }
+        value?.string.flatMap { Hexadecimal.bytes($0) }
     }
 }

@@ -12,9 +12,9 @@ struct EncryptionKey: Hashable, Sendable, CustomStringConvertible, CustomReflect
     /// - Parameter file: has ``expectation``.
     init(file: String) throws(PluginFailure) {
         guard let text = try ByteSource(file)?.read(1024) else { throw PluginFailure("there is no \(file)") }
-        let digits = text.filter { $0 > 32 }
-        let bytes = stride(from: 0, to: digits.count - 1, by: 2).compactMap { Hexadecimal.byte(digits[$0...$0 + 1]) }
-        guard digits.count == 64, bytes.count == crypto_secretstream_xchacha20poly1305_keybytes() else {
+        let digits = String(decoding: text.filter { $0 > 32 }, as: UTF8.self)
+        guard let bytes = Hexadecimal.bytes(digits), bytes.count == crypto_secretstream_xchacha20poly1305_keybytes()
+        else {
             throw PluginFailure("\(file) is not a valid key: it must have \(Self.expectation)")
         }
         guard sodium_init() >= 0 else { throw PluginFailure("libsodium does not work on this host") }

@@ -37,8 +37,6 @@ extension SettingsTable {
             "thread_stack_size", .size, default: 524_288, effect: .agentRestart,
             unsupported: "threads have the default stack size",
             "The stack of Patroni's threads."),
-        SettingRow(
-            "accept_unsupported", .list, ours: true, "Has no effect any more."),
 
         // Sections that plugins check.
         SettingRow(
