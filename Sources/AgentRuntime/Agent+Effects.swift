@@ -180,12 +180,13 @@ extension Agent {
                 }
             }
         case .changeLogicalSlots(let id, let changes):
+            let database = inForce.layout.database
             let operations = PostgresOperations(layout: inForce.layout, logger: logger)
             Task {
                 do throws(PostgresError) {
                     let began = SystemClock.now()
                     try await operations.change(logicalSlots: changes)
-                    if case .advance? = changes.first { loginPassed(at: began) }
+                    if case .advance(_, database, _)? = changes.first { loginPassed(at: began) }
                     yield(.logicalSlotsChanged(id, failure: nil))
                 } catch {
                     yield(.logicalSlotsChanged(id, failure: error.description))

@@ -97,11 +97,12 @@ import WALArchive
         // An encrypted backup would fail, so it goes on for as long as it can.
         room = SourceRoom(hasOtherWay: false)
         #expect((1...30).allSatisfy { _ in room.objection(nil) == nil })
-        #expect(room.objection(try status(at: 5000, free: 1000)) == nil)
-        #expect(room.objection(try status(at: 5900, free: 1000)) == nil)
-        #expect(room.objection(try status(at: 5901, free: 1000)) != nil)
-        #expect(room.objection(try status(at: 5100, free: 99)) != nil)
-        #expect(room.objection(try status(at: 5010, free: 99)) == nil)
+        // Recycled segments take far more than the free space.
+        for position in stride(from: 5000, through: 9000, by: 20) {
+            #expect(room.objection(try status(at: position, free: 1000)) == nil)
+        }
+        #expect(room.objection(try status(at: 9000, free: 500)) != nil)
+        #expect(room.objection(try status(at: 9500, free: 1000)) != nil)
     }
 
     @Test(arguments: [

@@ -35,6 +35,8 @@ struct DirectoryPlace: ArchivePlace {
             let took = ContinuousClock.now - began
             // No more than keep four processors busy.
             let affordable = Int(4 * (took / max(Self.processorTime - busyBefore, .milliseconds(1))))
+            // PostgreSQL's archiver waits meanwhile.
+            let timeout = min(timeout, .seconds(240))
             let width = min(WorkAhead.width(whereOneTakes: took, timeout: timeout), affordable)
             guard width > 1, let names = backlog?.waiting(behind: path, name), !names.isEmpty else { return nil }
             return (names, BacklogPush.Pace(width: width, one: took, time: WorkAhead.time(of: timeout)))

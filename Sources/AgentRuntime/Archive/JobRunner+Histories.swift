@@ -12,7 +12,8 @@ extension JobRunner {
         let until = SystemClock.now() + .seconds(10)
         let directory = layout.dataDirectory
         let copy = state.path + "/history.compared"
-        guard
+        // A `push_command` may have destinations that no read shows.
+        guard setup.section["directory"]?.isNull == false,
             let archiving = try? await PostgresOperations(layout: layout, logger: logger).archiving(
                 within: .seconds(10)),
             archiving == .command(setup.pushCommand), let archive = try? setup.archive(),

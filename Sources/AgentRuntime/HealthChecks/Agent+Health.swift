@@ -157,7 +157,7 @@ extension Agent {
         }
     }
 
-    /// A session that the agent has opened for its own work spares a check.
+    /// A session that the agent has opened for its own work, in the database of the check, spares that check.
     func loginPassed(at began: Instant) {
         health.withLock {
             $0.ledger.loginPassed(at: began)

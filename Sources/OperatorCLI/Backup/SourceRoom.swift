@@ -8,6 +8,8 @@ struct SourceRoom {
     /// Whether an objection only changes the backup's form. Otherwise it ends the backup, so it waits for certainty.
     private let hasOtherWay: Bool
     private var first: (position: LSN, free: UInt64)?
+    /// The positions of about the last 75 s. The free space is older than they are, because the agent measures it once a minute.
+    private var recent: [LSN] = []
     private var silences = 0
 
     init(hasOtherWay: Bool) { self.hasOtherWay = hasOtherWay }
@@ -21,9 +23,11 @@ struct SourceRoom {
         silences = 0
         let first = first ?? (position, free)
         self.first = first
-        // The position is newer than the free space, which the agent measures once a minute.
+        recent = recent.suffix(25) + [position]
         let kept = max(position, first.position).bytes - first.position.bytes
-        let left = min(free, first.free - min(kept, first.free))
+        let unmeasured = position.bytes - (recent.min() ?? position).bytes
+        // WAL that goes into recycled segments takes no space, so only the last one counts against a new measurement.
+        let left = hasOtherWay ? min(free, first.free - min(kept, first.free)) : free - min(unmeasured, free)
         guard kept > left, hasOtherWay || left < first.free / 10 else { return nil }
         return
             "the backup holds \(FreeSpace.size(kept)) of WAL, and the disk of pg_wal had \(FreeSpace.size(first.free)) free"
