@@ -21,16 +21,18 @@ package struct CertificateEnd: Hashable, Sendable {
         self.init(last)
     }
 
-    private init(_ certificate: NIOSSLCertificate) {
+    /// - Parameter parts: the notice is at most one of so many parts of the lifetime.
+    private init(_ certificate: NIOSSLCertificate, parts: Int = 4) {
         end = WallTime(seconds: Int64(certificate.notValidAfter))
-        notice = min(Self.longestNotice, (end - WallTime(seconds: Int64(certificate.notValidBefore))) / 4)
+        notice = min(Self.longestNotice, (end - WallTime(seconds: Int64(certificate.notValidBefore))) / parts)
     }
 
     /// The end of a server's own certificate; nil if it presents none in time. The server gets no credentials.
     package static func presented(by server: HostAddress, within limit: Duration) async -> CertificateEnd? {
         guard let port = server.port else { return nil }
         let chain = await PresentedCertificates.of(server.host, port: port, within: limit)
-        return chain.first.map { CertificateEnd($0) }
+        // Consul renews its own certificates as late as after nine tenths of their lifetime.
+        return chain.first.map { CertificateEnd($0, parts: 12) }
     }
 
     /// The message to report at the given time; nil if there is no problem.

@@ -83,8 +83,11 @@ extension Agent {
         guard let view = status.view, status.storeSilentSince == nil, status.job == nil, status.handover == nil,
             trials.begin(view, configurationTime: configurationTime, at: SystemClock.now())
         else { return }
+        var configuration = inForce.effective
+        // A migration changes the store without a reload.
+        configuration.local.store = local.store
         var subject = TrialSubject(
-            inForce.effective, layout: inForce.layout, plugins: setup.registry, view: view,
+            configuration, layout: inForce.layout, plugins: setup.registry, view: view,
             peers: view.members.filter { $0.name != local.name }
         ) { [peers] method, url, path in
             await peers.call(
