@@ -68,7 +68,7 @@ extension ConsulSession {
     }
 
     /// Asks, unless another member has. Returns the question; nil if the holder's session has ended, or if the holder
-    /// would not answer, as Patroni and release 0.1 do not.
+    /// would not answer, as Patroni does not.
     private func ask(_ holder: SessionID, _ version: EntryVersion) async throws(StoreError) -> ConsulEntry? {
         let anchor = store.place.anchor(holder.text)
         let asked = store.place.question(holder.text)

@@ -166,7 +166,7 @@ final class ConsulSession: StoreSession {
         guard let facts = found, facts.deletesKeys, let lifetime = facts.lifetime, lifetime > .zero else {
             return nil
         }
-        // An earlier release, or a token with fewer rights, opened it on the node of a Consul agent.
+        // A token with fewer rights has opened it on the node of a Consul agent.
         if let node, facts.node != node {
             if let error = await store.refresh(until: deadline) { throw error }
             let leader = store.place.path(leaderKey)
@@ -177,7 +177,7 @@ final class ConsulSession: StoreSession {
             }
             store.logger.notice(
                 """
-                the lease still depends on Consul's node \(facts.node ?? "unknown"), which an earlier release chose: \
+                the lease still depends on Consul's node \(facts.node ?? "unknown"), on which it was opened: \
                 restart this agent once while another member is the leader
                 """)
         }

@@ -15,7 +15,7 @@ struct SessionAnchor: Hashable, Sendable {
     var name: String
     var lifetime: Duration
 
-    /// The key's value: `pg1 10000`. The lifetime, which release 0.1 does not write, says that other members may ask
+    /// The key's value: `pg1 10000`. The lifetime says that other members may ask
     /// whether the session is still renewed.
     var value: [UInt8] { Array("\(name) \(lifetime.milliseconds)".utf8) }
 

@@ -43,8 +43,8 @@ extension ClusterReport.Member {
     /// Whether its replay waits for `recovery_min_apply_delay`.
     package var isDelayed: Bool { status.map { $0.replayWait?.cause == .delay } ?? key.isDelayed }
 
-    /// Whether it runs Matriarch. A report that Patroni has served does not say so, but a stall in the member's own status does.
-    package var isMatriarch: Bool { key.isMatriarch || health.stall != nil }
+    /// Whether it runs Matriarch. A report that Patroni has served does not say so, but the member's own status does.
+    package var isMatriarch: Bool { fence != nil || health.stall != nil }
 
     /// Where its PostgreSQL listens: `10.0.0.1:5432`.
     package var address: String? { host.map { "\($0):\(port ?? 5432)" } }

@@ -118,10 +118,6 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
                 await member.agent()?.isOutdated != true
             }
             return hasEnded ? nil : "the old agent keeps running; its log has the reason"
-        case 501?:
-            throw CommandFailure(
-                "the running agent cannot replace itself: run `matriarch pause --wait`, restart the agent, and run "
-                    + "`matriarch resume`")
         case 422?: throw CommandFailure("\(outcome.answer?.body ?? "")\nNothing was changed")
         default: throw CommandFailure("the agent refused the request: \(outcome.answer?.refusal ?? "")")
         }
