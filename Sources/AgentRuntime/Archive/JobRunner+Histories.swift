@@ -1,4 +1,5 @@
 import ClusterModel
+import ConfigurationTree
 import PluginInterfaces
 import PostgresControl
 import SystemServices
