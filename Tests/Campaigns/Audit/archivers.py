@@ -8,8 +8,9 @@ import re
 import stat
 import time
 
-from local_cluster import EXAMPLES, PASSWORD, Cluster, Host, merge
+from local_cluster import EXAMPLES, PASSWORD, Cluster, Host
 from machine import Failure, wait
+from members import merge
 
 SEGMENT = 2 ** 20
 # It writes in place, like cp. Only the files that are smaller than a segment are copied at once.

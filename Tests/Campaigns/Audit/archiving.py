@@ -12,7 +12,6 @@ import functools
 import itertools
 import random
 import re
-import signal
 import sys
 import textwrap
 import threading
@@ -21,7 +20,7 @@ import time
 import machine
 import workload
 from archivers import ARCHIVERS, SEGMENT, Copy
-from campaign import parse_with_common_options
+from command_line import parse_with_common_options
 from local_cluster import Plan
 from machine import Failure, wait
 
@@ -138,8 +137,7 @@ class Campaign:
                 if has_outage or kind == "lost host":
                     time.sleep(absence)
             if kind == "lost host":
-                leader.boot()
-                leader.start()
+                leader.power_on()
             successor = cluster.settle()
         except Failure as failure:
             raise Failure(f"event {number}, {title}: {failure}") from None
@@ -271,11 +269,9 @@ def run_archiver(name, options):
             f"{campaign.load.written if campaign.load else 0} segments, {len(campaign.torn)} torn, "
             f"{len(campaign.moved)} reported and moved, {time.monotonic() - began:.0f} s")
         if campaign.failures:
-            logs = options.logs / f"seed{options.seed}-{name}-{cluster.work.suffix[1:]}"
             cluster.note("\n".join(campaign.failures))
             cluster.note(machine.run(["ls", "-lR", cluster.archive])[1])
-            cluster.keep_logs(logs)
-            lines = [*campaign.failures, f"Logs: {logs}", *[f"Data: {cluster.work}"] * options.keep]
+            lines = [*campaign.failures, cluster.keep_failure(options, f"seed{options.seed}-{name}")]
             print(textwrap.indent("\n".join(lines), " " * 5))
     finally:
         cluster.end(keeps=bool(campaign.failures) and options.keep)
@@ -291,8 +287,6 @@ def main():
         help="with cp, slow-cp and temporary-name: the members cannot read the archive")
     add("--ttl", type=int, default=6, metavar="SECONDS", help="default: 6")
     options = parse_with_common_options(parser)
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     print(f"Seed {options.seed}")
     results = [run_archiver(name, options) for name in ARCHIVERS if options.archiver in (name, "all")]
     print(f"{results.count(True)} passed, {results.count(False)} failed")

@@ -29,10 +29,7 @@ class Pair:
         return machine.run([*self.account.prefix, *command], cwd=self.work)
 
     def program(self, name, *arguments):
-        status, output = self.call(PROGRAMS / name, *arguments)
-        if status:
-            raise Failure(f"{name}: {output}")
-        return output.strip()
+        return machine.output([*self.account.prefix, PROGRAMS / name, *arguments], cwd=self.work).strip()
 
     def conninfo(self, name):
         return f"host={self.work} port={self.ports[name]} user=postgres"

@@ -12,19 +12,19 @@ import itertools
 import json
 import re
 import secrets
-import signal
 import subprocess
 import sys
 import time
-import urllib.request
 
 import judge
 import machine
 import workload
-from campaign import parse_with_common_options, path
+from command_line import parse_with_common_options, path
 from clients import ledger_numbers, writer_on_leader
-from local_cluster import EXAMPLES, Cluster, Plan, merge
+from local_cluster import EXAMPLES, Cluster, Plan
 from machine import Failure, wait
+from members import merge
+from waiting import require
 
 PGBACKREST = ("pgbackrest", "--stanza=demo")
 # The hosts share their files, so a command for another host can run on this one.
@@ -129,10 +129,7 @@ class BackedUp(Cluster):
             settings.write(output, space_around_delimiters=False)
 
     def repository(self):
-        return json.loads(self.leader_now().require(*PGBACKREST, "info", "--output=json"))[0]
-
-    def leader_now(self):
-        return wait("a member leads", self.leader)
+        return json.loads(self.wait_for_leader(90).require(*PGBACKREST, "info", "--output=json"))[0]
 
     def audit_options(self):
         oldest = self.repository()["backup"][0]["label"]
@@ -140,27 +137,19 @@ class BackedUp(Cluster):
 
     def runs(self):
         """The leader's record of the jobs."""
-        document = self.leader_now().get("/patroni?details=true") or {}
+        document = self.wait_for_leader(90).get("/patroni?details=true") or {}
         return {run["job"]: run for run in document.get("details", {}).get("archive", {}).get("jobs", [])}
 
     def metrics(self):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://127.0.0.1:{self.leader_now().rest_port}/metrics", timeout=5) as answer:
-            return answer.read().decode()
+        return self.wait_for_leader(90).request("GET", "/metrics")
 
     def command(self, *words):
-        host = self.leader_now()
-        return host.call(self.plan.programs / "matriarch", *words, "-c", host.file)[1]
-
-
-def expect(condition, text):
-    if not condition:
-        raise Failure(text)
+        return self.wait_for_leader(90).matriarch(*words)[1]
 
 
 def next_backup(cluster):
     """Waits for a backup that begins from now on, on the leader's timeline, and for the leader's record of it."""
-    since, timeline = time.time(), cluster.leader_now().get("/patroni")["timeline"]
+    since, timeline = time.time(), cluster.wait_for_leader(90).get("/patroni")["timeline"]
 
     def made():
         last = cluster.repository()["backup"][-1]
@@ -179,11 +168,11 @@ def first_backups(cluster):
         "each job has succeeded", lambda: sum("succeeded" in run for run in cluster.runs().values()) == 3, 600, every=1
     )
     repository = cluster.repository()
-    expect(repository["cipher"] == "aes-256-cbc", f"the repository is not encrypted: {repository['cipher']}")
-    expect(
+    require(repository["cipher"] == "aes-256-cbc", f"the repository is not encrypted: {repository['cipher']}")
+    require(
         leader.name not in {run["member"] for run in cluster.runs().values()}, f"the leader ran a job: {cluster.runs()}"
     )
-    expect(
+    require(
         "the rehearsal restore-test last succeeded" in cluster.command("doctor"), "doctor does not report the rehearsal"
     )
     leader.operate("edit-config", "--force", "-s", "backup.jobs.incremental.schedule=* * * * *")
@@ -205,8 +194,7 @@ def failover(cluster, during_backup):
             "list reports the lost backup", lambda: "has stopped reporting it" in cluster.command("list"), 240, every=3
         )
     label = next_backup(cluster)
-    leader.boot()
-    leader.start()
+    leader.power_on()
     return f"{leader.name} was lost, {cluster.settle().name} leads, {label}"
 
 
@@ -218,11 +206,11 @@ def outage(cluster):
         300,
         every=3,
     )[0]
-    expect(
+    require(
         re.search(r'^matriarch_backup_job_failures.*"incremental"} [1-9]', cluster.metrics(), re.M),
         "no metric has the failure",
     )
-    expect("the backup incremental failed" in cluster.command("doctor"), "doctor does not report the failure")
+    require("the backup incremental failed" in cluster.command("doctor"), "doctor does not report the failure")
     cluster.start_s3()
     label = next_backup(cluster)
     wait("the warning ends", lambda: "the backup incremental" not in cluster.command("list"), every=2)
@@ -236,8 +224,7 @@ def new_standby(cluster):
     machine.remove(host.disk)
     cluster.has_backup = True
     cluster.configure(host)
-    host.boot()
-    host.start()
+    host.power_on()
     cluster.settle()
     return f"{host.name} streams"
 
@@ -254,17 +241,17 @@ def restore(cluster, writer):
     label = next_backup(cluster)
     cluster.settle().operate("edit-config", "--force", "-s", "backup.jobs.incremental.schedule=0 3 * * 1-6")
     cluster.audit()
-    expect(ledger_numbers(cluster.settle()) == rows, "the rows differ from those of the target")
+    require(ledger_numbers(cluster.settle()) == rows, "the rows differ from those of the target")
     return f"{len(rows)} rows, {label}, and the audit passes"
 
 
 def only_one_at_a_time(cluster):
     backups = cluster.repository()["backup"]
     for one, later in itertools.pairwise(backups):
-        expect(one["timestamp"]["stop"] <= later["timestamp"]["start"], f"{one['label']} and {later['label']} overlap")
+        require(one["timestamp"]["stop"] <= later["timestamp"]["start"], f"{one['label']} and {later['label']} overlap")
     logs = "".join(log.read_text() for log in cluster.logs.glob("*-agent.log"))
-    expect([backup["type"] for backup in backups].count("full") <= 2, "the full backup was repeated")
-    expect(cluster.secret not in logs, "a log has the secret")
+    require([backup["type"] for backup in backups].count("full") <= 2, "the full backup was repeated")
+    require(cluster.secret not in logs, "a log has the secret")
     return f"{len(backups)} backups"
 
 
@@ -273,8 +260,6 @@ def main():
     parser.add_argument("--pgbackrest", type=path, required=True, metavar="PROGRAM")
     parser.add_argument("--minio", type=path, required=True, metavar="PROGRAM")
     options = parse_with_common_options(parser)
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     print(
         ", ".join(
             machine.run(command)[1].strip()
@@ -299,9 +284,8 @@ def main():
         step("a restore to a time", restore, writer)
         step("no two backups overlap", only_one_at_a_time)
     except Failure as failure:
-        has_failed, logs = True, options.logs / f"backups-{cluster.work.suffix[1:]}"
-        cluster.keep_logs(logs)
-        print(f"FAILED: {failure}\nLogs: {logs}")
+        has_failed = True
+        print(f"FAILED: {failure}", cluster.keep_failure(options, "backups"), sep="\n")
     finally:
         cluster.stop_s3()
         cluster.end(keeps=has_failed and options.keep)

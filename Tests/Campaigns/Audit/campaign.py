@@ -7,40 +7,18 @@ Exit status: 0 if all rounds pass, 1 if one fails, 2 if the arguments are wrong.
 
 import argparse
 import collections
-import os
-import pathlib
 import random
-import signal
 import sys
 import textwrap
 import time
 
 import machine
+from command_line import parse_with_common_options, path
 from local_cluster import Cluster, Plan
 from machine import Failure
 from production_cluster import ProductionCluster
 from restores import Restores
 from upgrades import Upgrade
-
-
-def path(text):
-    return pathlib.Path(text).resolve()
-
-
-def parse_with_common_options(parser):
-    add, variable = parser.add_argument, os.environ.get
-    add("--bin", type=path, default=variable("MATRIARCH_BIN"), metavar="DIR", help="has matriarch and matriarch-guard")
-    add("--pg-bin", type=path, default=variable("MATRIARCH_PG_BIN"), metavar="DIR", help="has PostgreSQL's programs")
-    add("--seed", type=int, default=random.randrange(10 ** 6))
-    add("--account", default=variable("MATRIARCH_ACCOUNT", "matriarch"), help="the user that runs the cluster")
-    add("--dir", type=path, help="where the clusters are created (default: TMPDIR)")
-    add("--logs", type=path, default=machine.AUDIT.parents[3] / ".build/audit-logs", metavar="DIR",
-        help="gets the logs of a failure (default: .build/audit-logs)")
-    add("--keep", action="store_true", help="also keep the data of a cluster that has failed")
-    options = parser.parse_args()
-    if not (options.bin and options.pg_bin and os.geteuid() == 0):
-        parser.error("it needs --bin, --pg-bin and root")
-    return options
 
 
 def parse():
@@ -90,9 +68,8 @@ def run_cluster(options, numbers, counts):
             counts[result] += 1
             print(f"{number:3}  {result:<7} {time.monotonic() - began:3.0f} s  {variant:<7}  {rounds.title}")
         if failure:
-            logs = options.logs / f"seed{options.seed}-round{number}-{cluster.work.suffix[1:]}"
-            cluster.keep_logs(logs)
-            print(textwrap.indent(f"{failure}\nLogs: {logs}" + f"\nData: {cluster.work}" * options.keep, " " * 5))
+            kept = cluster.keep_failure(options, f"seed{options.seed}-round{number}")
+            print(textwrap.indent(f"{failure}\n{kept}", " " * 5))
     finally:
         cluster.end(keeps=bool(failure) and options.keep)
     return numbers
@@ -100,8 +77,6 @@ def run_cluster(options, numbers, counts):
 
 def main():
     options, counts = parse(), collections.Counter()
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     version = machine.run([options.pg_bin / "pg_ctl", "--version"])[1].split()[2]
     setting = "the production profile" if options.profile == "production" else f"archive: {options.archive}"
     print(f"Seed {options.seed}, PostgreSQL {version}, {setting}")

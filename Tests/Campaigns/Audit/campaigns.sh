@@ -4,8 +4,8 @@
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../../.." && pwd)
-# shellcheck source=prepare.sh
-source "$HERE/prepare.sh"
+# shellcheck source=../../Support/Python/prepare.sh
+source "$ROOT/Tests/Support/Python/prepare.sh"
 
 case ${1:-} in
 archive) script=$HERE/archiving.py ;;

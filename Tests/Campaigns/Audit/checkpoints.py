@@ -15,8 +15,8 @@ from clients import Session
 from etcd_cluster import EtcdCluster, parse, run_cases
 from final_checks import bounded
 from final_checks.access import require_none
-from local_cluster import merge
 from machine import Failure, wait
+from members import merge
 
 CASES = ("delay", "lagging", "dead", "restarts", "no-store", "no-store-restarts", "no-rewind")
 # The least seconds for a checkpoint. Every second one ends a segment.
@@ -38,13 +38,13 @@ class Checkpoints(EtcdCluster):
             "max_wal_size": "8MB", "min_wal_size": "2MB", "wal_keep_size": "16MB"}}})
 
     def run(self, name):
-        self.watch, self.count = bounded.Watch(self.site, GRACE), 0
+        self.watch, self.count = bounded.Watch(self, GRACE), 0
         leader = self.settle()
         getattr(self, name.replace("-", "_"))(leader, [host for host in self.hosts if host is not leader][-1])
         if not self.watch.due:
             raise Failure("no slot was judged")
         self.settle()
-        bounded.check(self.site)
+        bounded.check(self)
         return f"{self.count} checkpoints; {self.watch.summary()}"
 
     def load(self, leader, share=1.0, **circumstances):
@@ -90,8 +90,7 @@ class Checkpoints(EtcdCluster):
         query = f"select 1 from pg_replication_slots where slot_name = '{standby.name}'"
         wait("the dead member's slots end with member_slots_ttl",
              lambda: not any(host.sql(query) for host in self.hosts if host.init), self.plan.ttl + 2 * SLOTS_TTL)
-        standby.boot()
-        standby.start()
+        standby.power_on()
 
     def restarts(self, leader, _standby):
         for host in self.hosts * 2:
@@ -108,7 +107,7 @@ class Checkpoints(EtcdCluster):
         for host in restarted:
             self.replace_agent(host)
         self.load(leader, has_store=False)
-        require_none([f"PostgreSQL has had to invalidate a slot on {member.name}" for member in self.site.members
+        require_none([f"PostgreSQL has had to invalidate a slot on {member.name}" for member in self.hosts
                       if "invalidating" in (member.state / "postgres.log").read_text()])
         self.start_store()
         self.settle()

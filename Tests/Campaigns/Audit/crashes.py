@@ -9,14 +9,13 @@ Exit status: 0 if it passes, 1 if it fails, 2 if the arguments are wrong.
 import argparse
 import contextlib
 import random
-import signal
 import sys
 import time
 
 import judge
 import machine
 import workload
-from campaign import parse_with_common_options
+from command_line import parse_with_common_options
 from clients import ledger_numbers, writer_on_leader
 from local_cluster import Cluster, Plan
 from machine import Failure, wait
@@ -32,6 +31,7 @@ WRITE = """with changed as (
 
 
 class Unarchived(Cluster):
+    UNAUDITED = ("omitted",)
     start_timeout = 0
 
     def adjust(self, _host, file):
@@ -40,11 +40,6 @@ class Unarchived(Cluster):
 
     def audit_options(self):
         return []
-
-    def audit(self):
-        status, output = self.settle().call(*self.audit_command())
-        if status or "omitted" in output:
-            raise Failure(output.strip())
 
 
 class Campaign:
@@ -88,8 +83,7 @@ class Campaign:
                 for _ in range(40):
                     self.wait_for_commit()
                 self.cluster.leader().sql("checkpoint", "checkpoint")
-            leader.boot()
-            leader.start()
+            leader.power_on()
         else:
             gap = max(self.crash(kind) for _ in range(3 if "three" in kind else 1))
         successor = self.cluster.settle()
@@ -99,7 +93,7 @@ class Campaign:
     def crash(self, kind):
         leader = wait("a member leads", self.cluster.leader)
         if kind == "killed postmaster":
-            leader.require("sh", "-c", f"kill -KILL $(head -n 1 {leader.disk}/data/postmaster.pid)")
+            leader.require("sh", "-c", f"kill -KILL $(head -n 1 {leader.data}/postmaster.pid)")
         else:
             with contextlib.suppress(Failure):
                 leader.sql("do $$ begin execute format('copy (select) to program %L', "
@@ -127,8 +121,6 @@ def main():
     add("--events", type=int, default=20, metavar="N", help="default: 20")
     add("--primary-start-timeout", type=int, default=0, metavar="SECONDS", help="default: 0, for the most failovers")
     options = parse_with_common_options(parser)
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     print(f"Seed {options.seed}")
     cluster = Unarchived(Plan(options.bin, options.pg_bin, False, False, 6), machine.Account(options.account),
                          options.dir)
@@ -138,9 +130,8 @@ def main():
         print(f"ok: {options.events} events, {campaign.rewinds} rewinds, {campaign.copies} full copies, "
               f"{len(campaign.writer.writes)} commits acknowledged and kept, and the audit passes")
     except Failure as failure:
-        has_failed, logs = True, options.logs / f"seed{options.seed}-crashes-{cluster.work.suffix[1:]}"
-        cluster.keep_logs(logs)
-        print(f"FAILED: {failure}", f"Logs: {logs}", *[f"Data: {cluster.work}"] * options.keep, sep="\n")
+        has_failed = True
+        print(f"FAILED: {failure}", cluster.keep_failure(options, f"seed{options.seed}-crashes"), sep="\n")
     finally:
         cluster.end(keeps=has_failed and options.keep)
     return int(has_failed)

@@ -15,8 +15,9 @@ import judge
 import machine
 from clients import ledger_numbers, writer_on_leader
 from etcd_cluster import EtcdCluster, parse, run_cases
-from local_cluster import PASSWORD, Host, merge
+from local_cluster import PASSWORD, Host
 from machine import Failure, wait
+from members import merge
 
 CASES = ("rolling", "cold", "cold-standbys-first")
 SITES = {"pg1": "east", "pg2": "east", "pg3": "west"}
@@ -34,7 +35,7 @@ def inserted(changes):
 
 
 class Member(Host):
-    program, earlier_rewinds = "Patroni", 0
+    agent_name, earlier_rewinds = "Patroni", 0
 
     def rewinds_by_patroni(self):
         return (self.cluster.logs / f"{self.name}-Patroni.log").read_text().count("INFO: running pg_rewind")
@@ -42,11 +43,14 @@ class Member(Host):
     def start(self):
         cluster = self.cluster
         commands = {"Patroni": [cluster.options.patroni], "Matriarch": [cluster.plan.programs / "matriarch", "run"]}
-        cluster.note(f"{self.name} starts {self.program}")
-        self.agent = self.spawn(cluster.logs / f"{self.name}-{self.program}.log", *commands[self.program], self.file)
+        cluster.note(f"{self.name} starts {self.agent_name}")
+        log = cluster.logs / f"{self.name}-{self.agent_name}.log"
+        self.agent = self.spawn(log, *commands[self.agent_name], self.file)
 
 
 class Exchange(EtcdCluster):
+    SETTLE_SECONDS = 180
+
     def __init__(self, options):
         super().__init__(options)
         self.hosts = [Member(self, host.name, host.port, host.rest_port) for host in self.hosts]
@@ -60,23 +64,18 @@ class Exchange(EtcdCluster):
             dynamic["synchronous_cross_site"] = self.options.cross_site
         merge(file, {"site": SITES[host.name], "watchdog": {"mode": "off"}, "bootstrap": {"dcs": dynamic}})
 
-    def settle(self):
-        """Waits until two members stream, and the quorum has the right sites. Returns the leader."""
-        def whole():
-            if not (leader := self.leader()):
-                raise Failure("there is no leader")
-            rows = (leader.get("/cluster") or {}).get("members", [])
-            sites = {row["name"]: row.get("site") for row in rows}
-            if sites != SITES or sum(row.get("state") == "streaming" for row in rows) != 2:
-                raise Failure(f"the members are {rows}")
-            listed = {row["name"] for row in rows if row.get("role") == "quorum_standby"}
-            quorum = {host.name for host in self.quorum(leader)}
-            places = {SITES[name] == SITES[leader.name] for name in quorum}
-            if not quorum or quorum != listed or places - IS_LOCAL[self.options.cross_site or "any"]:
-                raise Failure(f"{leader.program} on {leader.name} has the quorum {quorum}, and the store has {listed}")
-            return leader
-
-        return wait("the cluster is whole", whole, 180, every=0.5)
+    def whole(self):
+        """Two members stream, and the quorum has the right sites."""
+        rows = (leader := self.require_leader()).listed()
+        sites = {row["name"]: row.get("site") for row in rows}
+        if sites != SITES or sum(row.get("state") == "streaming" for row in rows) != 2:
+            raise Failure(f"the members are {rows}")
+        listed = {row["name"] for row in rows if row.get("role") == "quorum_standby"}
+        quorum = {host.name for host in self.quorum(leader)}
+        places = {SITES[name] == SITES[leader.name] for name in quorum}
+        if not quorum or quorum != listed or places - IS_LOCAL[self.options.cross_site or "any"]:
+            raise Failure(f"{leader.agent_name} on {leader.name} has the quorum {quorum}, and the store has {listed}")
+        return leader
 
     def quorum(self, leader):
         names = leader.sql("select application_name from pg_stat_replication where sync_state = 'quorum'").split()
@@ -151,13 +150,13 @@ class Exchange(EtcdCluster):
         for host in hosts:
             host.signal_agent(signal.SIGTERM)
             if stops_in_turn:
-                self.await_end(host)
+                host.await_end(120)
                 if host is not hosts[-1]:
                     self.await_commits()
         for host in hosts:
-            self.await_end(host)
+            host.await_end(120)
         for host in hosts:
-            host.program = program
+            host.agent_name = program
             host.start()
         if program == "Patroni":
             wait("the slots are no failover slots", lambda: self.release_slots(hosts[0]), 180, every=1)
@@ -167,7 +166,7 @@ class Exchange(EtcdCluster):
     def release_slots(self, patroni):
         """The manual's step for PostgreSQL 17 and later, once a member runs Patroni. True when it is done."""
         leader = self.leader()
-        rows = (leader.get("/cluster") or {}).get("members", []) if leader else []
+        rows = leader.listed() if leader else []
         if not any(row["name"] == patroni.name and "x_matriarch" not in row for row in rows):
             return False
         names = leader.sql("select slot_name from pg_replication_slots s "
@@ -177,10 +176,6 @@ class Exchange(EtcdCluster):
                        f"where slot_name = '{name}'")
             leader.sql(f"ALTER_REPLICATION_SLOT {name} (FAILOVER false)", database="postgres replication=database")
         return not names
-
-    @staticmethod
-    def await_end(host):
-        wait(f"{host.program} ends on {host.name}", lambda: host.agent.poll() is not None, 120)
 
     def roll(self, program):
         """As the manual has it: the standbys, a switchover, and the former leader."""

@@ -9,10 +9,11 @@ import unittest
 from unittest import mock
 
 from final_checks import bounded, in_time, normal
-from final_checks.access import MB, Member, Site
+from final_checks.access import MB
 from final_checks.in_time import Outcome
+from members import Cluster, Member
 
-MEMBERS = [Member(f"pg{n}", f"10.0.0.{n}", 5430 + n, 8008, None, None, None, None) for n in (1, 2, 3)]
+MEMBERS = [Member(f"pg{n}", f"10.0.0.{n}", 5430 + n) for n in (1, 2, 3)]
 
 
 def server(position, is_standby=True, unarchived=None, **slots):
@@ -112,7 +113,7 @@ class BackToNormal(Judged):
         self.fails(self.after_failover(pg2={"slot pg3": None}), "pg2: slot <standby>")
 
     def test_findings_are_read_with_their_remedies(self):
-        site = Site([], lambda _: "| pg1 |\n+-----+\n pg2 is down\n   Start it.\n Paused\n")
+        site = Cluster([mock.Mock(operate=lambda _: "| pg1 |\n+-----+\n pg2 is down\n   Start it.\n Paused\n")])
         self.assertEqual(site.findings(), ["pg2 is down Start it.", "Paused"])
 
 
@@ -142,8 +143,8 @@ class BackInTime(Judged):
 
     def test_the_cluster_waits(self):
         def after(rule):
-            member = types.SimpleNamespace(get=lambda _: {"decisions": [{"rule": rule}]})
-            return self.judge([], None, None, ["no leader"], in_time.reasons(Site([member], None)))
+            member = types.SimpleNamespace(get=lambda _, seconds: {"decisions": [{"rule": rule}]})
+            return self.judge([], None, None, ["no leader"], in_time.reasons(Cluster([member])))
 
         self.passes(after("race.lacksCommits"))
         self.fails(after("race.asking"), "does not say why")

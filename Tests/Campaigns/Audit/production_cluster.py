@@ -5,8 +5,9 @@ import signal
 import subprocess
 
 import production
-from local_cluster import PASSWORD, Cluster, merge
+from local_cluster import PASSWORD, Cluster
 from machine import wait
+from members import merge
 
 
 class ProductionCluster(Cluster):

@@ -24,6 +24,8 @@ exec cp {archive}/"$1" "$2"
 
 
 class Repairs(EtcdCluster):
+    SETTLE_SECONDS = 180
+
     def __init__(self, options):
         super().__init__(options)
         *self.candidates, self.reader = self.hosts
@@ -42,14 +44,12 @@ class Repairs(EtcdCluster):
         self.account.write(self.work / "fetch", FETCH.format(work=self.work, archive=self.archive), 0o700)
         super().create().sql("create table marks (name text)")
         self.require_replication("start")
-        self.undisturbed = normal.record(self.site)
+        self.undisturbed = normal.record(self)
 
-    def settle(self):
-        def whole():
-            leader = self.leader()
-            return leader and any(host.get("/quorum") for host in self.candidates if host is not leader) and leader
-
-        return wait("one member leads, and one is synchronous", whole, 180, every=0.5)
+    def whole(self):
+        """One member leads, and one is synchronous."""
+        leader = self.require_leader()
+        return any(host.get("/quorum") for host in self.candidates if host is not leader) and leader
 
     def require_replication(self, name):
         leader = self.settle()
@@ -63,7 +63,7 @@ class Repairs(EtcdCluster):
         getattr(self, name.replace("-", "_"))(leader, next(host for host in self.candidates if host is not leader))
         # As archive_timeout would, for the member that has only the archive.
         write_segment(self.settle())
-        result = normal.check(self.site, self.undisturbed)
+        result = normal.check(self, self.undisturbed)
         self.require_replication(name)
         return result
 
@@ -122,7 +122,7 @@ class Repairs(EtcdCluster):
 
     def pause(self, leader, standby):
         leader.operate("pause", "--wait")
-        standby.require(self.postgres / "pg_ctl", "stop", "-D", standby.disk / "data")
+        standby.require(self.postgres / "pg_ctl", "stop", "-D", standby.data)
         self.replace_agent(leader)
         leader.operate("resume", "--wait")
 

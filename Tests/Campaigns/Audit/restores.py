@@ -188,4 +188,4 @@ class Restores:
     def cancel(self, host):
         """Its status does not matter, because there may be nothing to cancel."""
         self.cluster.settle()
-        host.call(self.cluster.plan.programs / "matriarch", "restore", "cancel", "--force", "-c", host.file)
+        host.matriarch("restore", "cancel", "--force")

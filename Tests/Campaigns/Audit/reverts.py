@@ -7,7 +7,6 @@ the hosts' namespaces. Exit status: 0 if it passes, 1 if it fails, 2 if the argu
 
 import argparse
 import itertools
-import signal
 import sys
 
 from etcd_cluster import EtcdCluster, parse, run_cases
@@ -26,14 +25,14 @@ class Reverts(EtcdCluster):
 
     def __init__(self, options):
         super().__init__(options, is_plain=options.archive == "plain")
-        self.places = [*(host.disk for host in self.hosts), self.store, self.archive]
+        self.places = [*(host.disk for host in self.hosts), self.etcd.data, self.archive]
         self.stop = self.first_leader = self.abandoned_end = None
 
     def create(self):
         super().create()
         if self.options.asynchronous:
             self.change("synchronous_mode", False)
-        in_time.prepare(self.site)
+        in_time.prepare(self)
 
     def halt(self, is_clean):
         if is_clean:
@@ -41,7 +40,7 @@ class Reverts(EtcdCluster):
             for host in sorted(self.hosts, key=lambda host: host is leader):
                 host.stop()
         # The store goes first, so that a crash leaves no trace in it.
-        self.stop_store(signal.SIGTERM if is_clean else signal.SIGKILL)
+        self.stop_store(is_clean)
         for host in self.hosts:
             host.cut_power()
 
@@ -66,15 +65,15 @@ class Reverts(EtcdCluster):
     def take_snapshots(self, stop):
         if self.stop:
             self.restore(self.places)
-            in_time.wait_for_agreement(self.site, [in_time.BEFORE], 180)
-        self.stop, self.first_leader = stop, self.whole()
+            in_time.wait_for_agreement(self, [in_time.BEFORE], 180)
+        self.stop, self.first_leader = stop, self.ready_leader()
         self.save("early")
         self.resume()
-        self.abandoned_end = in_time.go_on(self.site)
-        self.whole()
+        self.abandoned_end = in_time.go_on(self)
+        self.ready_leader()
         self.save("late")
 
-    def whole(self):
+    def ready_leader(self):
         return self.leader() if self.options.asynchronous else self.settle()
 
     def run(self, name):
@@ -82,13 +81,13 @@ class Reverts(EtcdCluster):
         if stop != self.stop:
             self.take_snapshots(stop)
         standbys = [host.disk for host in self.hosts if host is not self.first_leader]
-        places = {"leader": [self.first_leader.disk], "standbys": standbys, "store": [self.store],
+        places = {"leader": [self.first_leader.disk], "standbys": standbys, "store": [self.etcd.data],
                   "members": [self.first_leader.disk, *standbys], "archive": [self.archive],
                   "others": [self.first_leader.disk, standbys[0]]}
         absent = next((host for host in self.hosts if "others" in parts and host.disk == standbys[1]), None)
         self.note(f"Reverting {parts}")
         self.restore([place for part in parts.split("+") for place in places[part]], absent)
-        return in_time.check(self.site, self.abandoned_end, 30 + 2 * self.plan.ttl, lambda: absent and absent.start())
+        return in_time.check(self, self.abandoned_end, 30 + 2 * self.plan.ttl, lambda: absent and absent.start())
 
 
 def main():

@@ -4,8 +4,8 @@
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../../.." && pwd)
-# shellcheck source=../Audit/prepare.sh
-source "$HERE/../Audit/prepare.sh"
+# shellcheck source=../../Support/Python/prepare.sh
+source "$ROOT/Tests/Support/Python/prepare.sh"
 export PYTHONPATH=$HERE:$PYTHONPATH
 
 ensure_installed "${NEEDS_TO_AUDIT[@]}" 'python3-psycopg2|/usr/bin/python3 -c "import psycopg2"'

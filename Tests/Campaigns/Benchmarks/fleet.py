@@ -13,6 +13,7 @@ import tempfile
 import time
 
 from kazoo.client import KazooClient
+from network import zookeeper_status
 from waiting import Failure, wait
 
 HERE = pathlib.Path(__file__).parent
@@ -56,10 +57,7 @@ class Server:
             "org.apache.zookeeper.server.quorum.QuorumPeerMain", directory / "zoo.cfg"], directory / "log")
 
     def status(self):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), 10) as connection:
-            connection.sendall(b"srvr")
-            return dict(line.strip().split(": ", 1) for line in connection.makefile() if ": " in line)
-        return {}
+        return zookeeper_status("127.0.0.1", self.port, 10)
 
     def processor_seconds(self):
         fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()

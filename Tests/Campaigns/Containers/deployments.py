@@ -9,11 +9,11 @@ import threading
 import time
 
 import judge
-import psycopg2
-from engine import is_shut_down, require
-from project import NAMES, container
-from waiting import wait
-from writer import TIMELINE, Habits, Receipt, Writer
+from database import Session
+from engine import is_shut_down
+from project import NAMES, PROXY, container
+from waiting import require, wait
+from writer import Habits, Writer
 
 # The title, whether the leader is replaced, and which process is slow on how many standbys.
 CONDITIONS = [
@@ -28,25 +28,6 @@ BULK = "truncate bulk; insert into bulk select generate_series(1, 600000)"
 LEAST_LAG = 10 << 20
 GRACE = 10
 KILLED = 128 + signal.SIGKILL
-
-
-class Session:
-    def __init__(self, project):
-        self.connection = project.connect()
-        self.cursor = self.connection.cursor()
-
-    def insert(self, number):
-        self.cursor.execute(f"insert into writes values (%s) returning host(inet_server_addr()), {TIMELINE}", (number,))
-        server, timeline = self.cursor.fetchone()
-        # PostgreSQL warns if it has not waited for a standby.
-        return None if self.connection.notices else Receipt(server, int(timeline, 16))
-
-    def close(self):
-        self.connection.close()
-
-
-class Client(Writer):
-    ERRORS = (psycopg2.Error,)
 
 
 @contextlib.contextmanager
@@ -90,7 +71,7 @@ class Campaign:
         self.project = project
         project.query(None, "create table writes (number bigint primary key); create table bulk (number int)")
         habits = Habits(interval=0.02, reconnects_after=0.05)
-        self.clients = [Client(lambda: Session(project), habits) for _ in range(4)]
+        self.clients = [Writer(lambda: Session(PROXY, "writes"), habits) for _ in range(4)]
         # A base backup replaces this directory, and pg_rewind does not. While it is open, no other gets its inode.
         self.originals = {name: os.open(self.witness(name), os.O_RDONLY) for name in NAMES}
 
@@ -114,7 +95,7 @@ class Campaign:
     def deploy(self, number):
         project = self.project
         condition, is_leader, process, count = CONDITIONS[number % len(CONDITIONS)]
-        leader = project.wait_until_whole()
+        leader = project.settle().name
         standbys = sorted((name for name in NAMES if name != leader), reverse=number % 2 == 1)
         name = leader if is_leader else standbys[0]
         slow = standbys[:count]
@@ -131,15 +112,15 @@ class Campaign:
                  lambda: self.writes(since=began + stop) or time.monotonic() > began + GRACE, 60)
         is_killed = container(name).facts()["State"]["ExitCode"] == KILLED
         is_clean = is_shut_down(project.data_directory(name))
-        address = project.addresses[name]
+        address = project.member(name).address
         project.renew(name)
-        project.wait_until_whole()
+        project.settle()
         ended = time.monotonic()
         wait("the clients write", lambda: self.writes(since=ended), 60)
         gap = judge.longest_gap(self.writes(since=began), began, ended)
         print(f"{number + 1}: {name}, {condition}: stopped in {stop:.1f} s, {gap:.2f} s without writes"
               f"{', killed' * is_killed}{', no clean shutdown' * (not is_clean)}")
-        return Outcome(condition, stop, gap, is_killed, is_clean, project.addresses[name] != address)
+        return Outcome(condition, stop, gap, is_killed, is_clean, project.member(name).address != address)
 
     def finish(self):
         """Fails unless each member has every acknowledged commit."""

@@ -8,28 +8,17 @@ import socket
 import subprocess
 import threading
 
-from waiting import Failure, wait
+import machine
+from waiting import Failure, require, wait
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
 SOCKET = "/run/podman.sock"
 # The field `state` of pg_control, for a primary and a standby.
 SHUT_DOWN = (1, 2)
 
 
 def run(*command, seconds=180, **options):
-    """Returns the output. Fails unless the command succeeds."""
-    try:
-        end = subprocess.run(command, text=True, capture_output=True, timeout=seconds, **options)
-    except subprocess.TimeoutExpired as error:
-        raise Failure(str(error)) from error
-    if end.returncode != 0:
-        raise Failure(f"status {end.returncode} from {' '.join(map(str, command))}: {end.stdout}{end.stderr}")
-    return end.stdout.strip()
-
-
-def require(condition, complaint):
-    if not condition:
-        raise Failure(complaint)
+    """Returns the standard output. Fails unless the command succeeds."""
+    return machine.output(command, seconds, stderr=subprocess.PIPE, **options).strip()
 
 
 def deny_other_names():
@@ -78,8 +67,7 @@ class Container:
         return pathlib.Path(source)
 
     def output(self):
-        return subprocess.run(["podman", "logs", self.name], text=True, errors="replace", timeout=60,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        return machine.run(["podman", "logs", self.name], 60)[1]
 
     def exec(self, *command):
         return run("podman", "exec", self.name, *command)
@@ -96,14 +84,7 @@ class Container:
 
     def processes(self, text):
         """The IDs that the processes with this text in their command lines have outside the container."""
-        namespace = os.readlink(f"/proc/{self.facts()['State']['Pid']}/ns/pid")
-        found = []
-        for process in pathlib.Path("/proc").glob("[0-9]*"):
-            with contextlib.suppress(OSError):
-                line = (process / "cmdline").read_text().replace("\0", " ")
-                if text in line and os.readlink(process / "ns/pid") == namespace:
-                    found.append(int(process.name))
-        return sorted(found)
+        return machine.pids_in(f"/proc/{self.facts()['State']['Pid']}/ns/pid", text)
 
 
 def is_shut_down(data_directory):

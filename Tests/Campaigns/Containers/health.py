@@ -5,9 +5,8 @@ import os
 import signal
 import time
 
-from engine import require
 from project import NAMES, container
-from waiting import wait
+from waiting import require, wait
 
 # A standby's agent counts as hung after `ttl`, so a shorter watch would prove nothing.
 WATCH = 40
@@ -23,7 +22,7 @@ def stopped(process):
 
 
 def check(project):
-    leader = project.wait_until_whole()
+    leader = project.settle().name
     copied, recovering = (container(name) for name in NAMES if name != leader)
     members = [container(leader), copied, recovering]
 

@@ -2,8 +2,8 @@
 
 import dataclasses
 
-from engine import Container, is_shut_down, remove_everything, require, run
-from waiting import Failure, wait
+from engine import Container, is_shut_down, remove_everything, run
+from waiting import Failure, require, wait
 
 # What the image's own file lacks.
 VARIABLES = {

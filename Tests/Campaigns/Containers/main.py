@@ -10,9 +10,10 @@ import health
 import images
 import restart
 import stranger
-from engine import ROOT, engine, require, run
+from engine import engine, run
+from machine import ROOT
 from project import NAMES, Project, container
-from waiting import Failure
+from waiting import Failure, require
 
 TESTS = ("images", "manual", "health", "restart", "deployments")
 

@@ -1,28 +1,32 @@
 """A copy of examples/containers, which Compose runs."""
 
-import contextlib
-import json
 import shutil
-import urllib.request
 
-import psycopg2
-from engine import ROOT, Container, remove_everything, run
-from waiting import Failure, wait
+import database
+from engine import Container, remove_everything, run
+from machine import ROOT
+from members import Cluster, Member
+from waiting import require
 
 NAMES = ("pg1", "pg2", "pg3")
 PASSWORD = "secret"
+LOGIN = {"password": PASSWORD, "connect_timeout": 3}
 # So few addresses that the members soon get each other's former ones.
 SMALL_NETWORK = "networks: {default: {ipam: {config: [{subnet: 10.89.7.0/28}]}}}\n"
+# Its published port.
+PROXY = Member("haproxy", "127.0.0.1", 5000, **LOGIN)
 
 
 def container(service):
     return Container(f"matriarch-{service}-1")
 
 
-class Project:
+class Project(Cluster):
+    SETTLE_SECONDS = 180
+
     def __init__(self, directory):
+        super().__init__([])
         self.directory = directory
-        self.addresses = {}
         shutil.rmtree(directory, ignore_errors=True)
         shutil.copytree(ROOT / "examples/containers", directory)
 
@@ -47,41 +51,34 @@ class Project:
         (self.directory / ".env").write_text(f"MATRIARCH_IMAGE={image}\n{passwords}")
         (self.directory / "compose.override.yaml").write_text(SMALL_NETWORK)
         self.compose("up", "--detach")
-        self.addresses = {name: container(name).address() for name in NAMES}
-        self.wait_until_whole()
+        self.locate()
+        self.settle()
+
+    def locate(self):
+        """A new container may have another address."""
+        self.hosts = [Member(name, container(name).address(), **LOGIN) for name in NAMES]
+
+    def member(self, name):
+        return self.hosts[NAMES.index(name)]
 
     def renew(self, name):
         """Replaces a stopped container."""
         self.save_output(name)
         self.compose("up", "--detach", "--no-deps", "--force-recreate", name)
-        self.addresses[name] = container(name).address()
+        self.locate()
 
     def data_directory(self, name):
         return container(name).volume("/var/lib/postgresql") / "pgdata"
 
-    def connect(self, name=None):
-        """To a member, or through HAProxy's published port."""
-        connection = psycopg2.connect(
-            host=self.addresses[name] if name else "127.0.0.1", port=5432 if name else 5000,
-            user="postgres", password=PASSWORD, connect_timeout=3)
-        connection.autocommit = True
-        return connection
-
     def query(self, name, sql):
-        with contextlib.closing(self.connect(name)) as connection, connection.cursor() as cursor:
-            cursor.execute(sql)
-            return [row[0] for row in cursor.fetchall()] if cursor.description else None
+        """The first column of the answer from a member, or through HAProxy."""
+        return [row[0] for row in database.sql(self.member(name) if name else PROXY, sql)]
 
-    def wait_until_whole(self):
-        """Returns the leader, once both standbys belong to the quorum and have caught up."""
-        def leader():
-            with urllib.request.urlopen(f"http://{self.addresses['pg1']}:8008/cluster", timeout=5) as response:
-                members = json.load(response)["members"]
-            states = sorted((member["role"], member["state"], member["name"]) for member in members)
-            if [state[:2] for state in states] != [("leader", "running"), *[("quorum_standby", "streaming")] * 2]:
-                raise Failure(states)
-            current = ("select count(*) from pg_stat_replication "
-                       "where sync_state = 'quorum' and pg_current_wal_lsn() - replay_lsn < 100000")
-            return self.query(None, current) == [2] and states[0][2]
-
-        return wait("the cluster is whole", leader, 180, tolerates=(Failure, OSError, psycopg2.Error))
+    def whole(self):
+        """Both standbys belong to the quorum, and have caught up."""
+        roles = self.hosts[0].roles()
+        require(sorted(roles.values(), key=str) == [("leader", "running"), *[("quorum_standby", "streaming")] * 2],
+                roles)
+        current = ("select count(*) from pg_stat_replication "
+                   "where sync_state = 'quorum' and pg_current_wal_lsn() - replay_lsn < 100000")
+        return self.query(None, current) == [2] and next(host for host in self.hosts if "leader" in roles[host.name])

@@ -2,17 +2,16 @@
 
 import time
 
-import psycopg2
-from engine import is_shut_down, require
+from engine import is_shut_down
 from project import NAMES, container
-from waiting import wait
+from waiting import Failure, require, wait
 
 
 def restart(project, number, is_reboot):
     """Returns the seconds from the start of the containers until the first write."""
     [address] = wait(
-        "a member leads", lambda: project.query(None, "select inet_server_addr()"), 90, tolerates=psycopg2.Error)
-    [leader] = (name for name in NAMES if project.addresses[name] == address)
+        "a member leads", lambda: project.query(None, "select inet_server_addr()"), 90, tolerates=Failure)
+    [leader] = (host.name for host in project.hosts if host.address == address)
     streaming = "select count(*) from pg_stat_replication where state = 'streaming'"
     wait("the standbys stream", lambda: project.query(leader, streaming) == [2], 90)
     data = project.data_directory(leader)
@@ -27,9 +26,9 @@ def restart(project, number, is_reboot):
         project.save_output(name)
     project.compose("up", "--detach", "--force-recreate")
     began = time.monotonic()
-    project.addresses = {name: container(name).address() for name in NAMES}
+    project.locate()
     write = f"create table next{number} (); select to_regclass('last{number}') is not null"
-    [is_kept] = wait("clients can write", lambda: project.query(None, write), 120, tolerates=psycopg2.Error)
+    [is_kept] = wait("clients can write", lambda: project.query(None, write), 120, tolerates=Failure)
     require(is_kept, f"the leader's last commit is lost{' in a reboot' * is_reboot}")
     return time.monotonic() - began
 

@@ -10,10 +10,10 @@ import secrets
 
 import cluster
 import manual
+from command_line import select
 from common import any_primary, await_roles, begin, code, edit, end, listed, ok, shell, wait, writing
 from database import sql, value
 from hosts import MEMBERS, on_each
-from options import select
 
 PAGE = "adopt.md"
 PRIMARY, *STANDBYS = MEMBERS
@@ -254,7 +254,7 @@ def go_back(layout, writer):
 def run(options):
     begin()
     password, new_role = code(PAGE, "Prepare the roles")
-    for layout in select([Debian(), Plain()], options.only or ["*"]):
+    for layout in select([Debian(), Plain()], options.only):
         create(layout)
         follow(layout, password, answers=PASSWORD_TWICE)
         if layout.role not in new_role:

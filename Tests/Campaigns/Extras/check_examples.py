@@ -15,9 +15,9 @@ import manual
 import stores
 import stranger
 import yaml
+from command_line import select
 from common import CLUSTER, WORK, await_quorum, begin, code, configure, edit, end, ok, shell, wait
 from hosts import MEMBERS, on_each
-from options import select
 
 FIRST = MEMBERS[0]
 
@@ -95,7 +95,7 @@ def run(options):
     begin()
     authority, issue, _ = code("tls.md", "Certificates")
     shell(authority + issue)
-    for example in select([Etcd(), Consul(), ZooKeeper()], options.only or ["*"]):
+    for example in select([Etcd(), Consul(), ZooKeeper()], options.only):
         cluster.erase()
         stores.stop(FIRST)
         text = manual.with_passwords(manual.example(f"{example.name}.yml"))

@@ -9,9 +9,10 @@ import manual
 import realm
 import yaml
 from cluster import ENSEMBLE, try_without_credentials
-from common import WORK, begin, configure, end, get, ok, shell, wait, write
+from common import WORK, begin, configure, end, ok, shell, wait, write
 from database import sql
 from hosts import APPLICATION, MEMBERS, on_each
+from network import document
 from realm import TICKET_SECONDS, jaas
 
 EXAMPLE = manual.with_passwords(manual.example("zookeeper-kerberos.yml"))
@@ -43,7 +44,7 @@ def says(what, output, *words):
 
 
 def healthy():
-    members = get(f"http://{FIRST.address}:8008/cluster")["members"]
+    members = document(f"http://{FIRST.address}:8008/cluster")["members"]
     standbys = [one for one in members if one["role"] == "quorum_standby" and one["state"] == "streaming"]
     return len(standbys) == 2 and next((MEMBERS[int(one["name"][2]) - 1] for one in members if one["role"] == "leader"), None)
 
@@ -52,7 +53,7 @@ def term():
     """Changes with each new lease, and with each start of the primary."""
     leader = wait("one member leads, and two stream", healthy)
     status = wait("its agent knows the server", lambda: "postmaster_start_time" in (
-        answer := get(f"http://{leader.address}:8008/patroni")) and answer)
+        answer := document(f"http://{leader.address}:8008/patroni")) and answer)
     return leader, status["postmaster_start_time"], status["timeline"], status["x_matriarch"]["term"]
 
 
@@ -106,7 +107,7 @@ def without_ticket():
     FIRST.run(f"test ! -e {manual.DATA}/PG_VERSION")
     ok("a member without a ticket changes nothing, and says why")
     shell("kinit -k -t matriarch.keytab -r 1h -c cache matriarch")
-    wait("it leads once it has one", lambda: get(f"http://{FIRST.address}:8008/primary"))
+    wait("it leads once it has one", lambda: document(f"http://{FIRST.address}:8008/primary"))
 
 
 def access_lists():

@@ -10,9 +10,11 @@ import urllib.parse
 
 import database
 import manual
-from cluster import FILE, others, try_without_credentials
-from common import CLUSTER, WORK, begin, configure, end, get, healthy, ok, shell, wait, write
-from hosts import APPLICATION, MEMBERS, ROOT, SHARE
+from cluster import others, try_without_credentials
+from common import CLUSTER, WORK, begin, configure, end, healthy, ok, shell, wait, write
+from hosts import APPLICATION, FILE, MEMBERS, SHARE
+from machine import ROOT
+from network import document
 
 DOCS, EXAMPLES, WAL = ROOT / "docs", ROOT / "examples", SHARE / "wal"
 TUTORIAL = DOCS / "tutorial/first-cluster.md"
@@ -103,7 +105,7 @@ def first_cluster():
 
 def query(expression):
     url = f"http://{APPLICATION.address}:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression})
-    return get(url)["data"]["result"]
+    return document(url)["data"]["result"]
 
 
 def firing():

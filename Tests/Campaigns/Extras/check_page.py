@@ -6,9 +6,10 @@ import pathlib
 
 import manual
 from chromium import Chromium
-from cluster import others, request
+from cluster import others
 from common import CLUSTER, begin, configure, edit, end, healthy, ok, shell, wait
-from hosts import MEMBERS, ROOT
+from hosts import MEMBERS
+from machine import ROOT
 
 LOGIN = {"Authorization": "Basic " + base64.b64encode(manual.OPERATOR.encode()).decode()}
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -45,7 +46,7 @@ class Browser(Chromium):
 
 
 def fetch(host, path, **login):
-    return request(host, path, seconds=10, **login)
+    return host.ask(path, seconds=10, **login)
 
 
 def set_zone(host, zone):

@@ -22,10 +22,11 @@ import manual
 import site_setup
 import stores
 import yaml
-from common import CLUSTER, begin, configure, edit, end, get, ok, shell, wait
+from command_line import select
+from common import CLUSTER, begin, configure, edit, end, ok, shell, wait
 from hosts import ALL, APPLICATION, MEMBERS
 from ledger import Ledger
-from options import select
+from network import document
 
 FIRST = MEMBERS[0]
 # The application's host also serves as the fourth member.
@@ -186,7 +187,7 @@ def store_works():
 
 def fetch(host, path, login=None):
     """The status and the text of a member's response to a GET request without TLS."""
-    return cluster.request(host, path, seconds=40, login=login)
+    return host.ask(path, seconds=40, login=login)
 
 
 def api_login():
@@ -214,7 +215,7 @@ def members():
 
     def traces():
         slots = [on_member(host, "select 1 from pg_replication_slots where slot_name = 'pg4'") for host in MEMBERS]
-        return ["pg4" in get(f"http://{FIRST.address}:8008/failsafe"), *map(bool, slots)]
+        return ["pg4" in document(f"http://{FIRST.address}:8008/failsafe"), *map(bool, slots)]
 
     def reports():
         """Whether `list`, its JSON, `doctor`, the web page and the leader's metrics report pg4."""
@@ -544,6 +545,6 @@ def run(options):
     begin()
     authority, _, _ = blocks("tls.md", "Certificates")
     follow(authority)
-    for part in select(PARTS, options.only or ["*"]):
+    for part in select(PARTS, options.only):
         part.run()
     return end()

@@ -4,7 +4,6 @@ import contextlib
 
 import manual
 import site_setup
-from cluster import request
 from common import CLUSTER, await_roles, begin, code, configure, edit, end, listed, ok, shell, wait
 from database import connect, sql, value
 from hosts import APPLICATION, MEMBERS
@@ -55,7 +54,7 @@ def assert_set_aside():
     """The three tags are in effect."""
     await_roles({FOURTH: "Replica"})
     assert "pg4" not in value(FIRST, "show synchronous_standby_names")
-    assert [request(FOURTH, path)[0] for path in ("/replica", "/read-only", "/health")] == [503, 503, 200]
+    assert [FOURTH.ask(path)[0] for path in ("/replica", "/read-only", "/health")] == [503, 503, 200]
     assert "no good candidates" in shell("matriarch switchover --candidate pg4 --force", fails=True)
 
 
@@ -85,7 +84,7 @@ def cascading():
     await_upstream(THIRD)
     await_roles({FOURTH: "Replica"})
     assert "pg4" in follow(check)
-    assert request(FOURTH, "/replica")[0] == 200
+    assert FOURTH.ask("/replica")[0] == 200
     assert value(FIRST, "select not active from pg_replication_slots where slot_name = 'pg4'")
     ok("a cascading standby streams from pg3, serves reads, and is not synchronous")
     THIRD.run("systemctl stop matriarch")

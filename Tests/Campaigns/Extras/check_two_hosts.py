@@ -7,7 +7,6 @@ import time
 
 import ensemble
 import manual
-from cluster import request
 from common import any_primary, await_roles, begin, code, configure, end, ok, shell, wait, writing
 from database import sql, value
 from hosts import MEMBERS, on_each
@@ -24,7 +23,7 @@ def is_primary(host):
 def whole(role="Sync Standby"):
     """Waits for the store, a leader and its synchronous standby, and returns these two."""
     wait("the ensemble serves", ensemble.is_whole)
-    leader = wait("a member leads", lambda: next((host for host in PAIR if request(host, "/primary")[0] == 200), None))
+    leader = wait("a member leads", lambda: next((host for host in PAIR if host.ask("/primary")[0] == 200), None))
     [standby] = set(PAIR) - {leader}
     await_roles({leader: "Leader", standby: role})
     return leader, standby

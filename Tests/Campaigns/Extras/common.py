@@ -6,15 +6,15 @@ import os
 import re
 import shlex
 import time
-import urllib.request
 
 import application
 import manual
 import waiting
 import yaml
-from cluster import FILE, Cluster, Variant, merge
-from hosts import ALL, APPLICATION, MEMBERS, SHARE, Failure, on_each
+from cluster import Cluster, Variant
+from hosts import ALL, APPLICATION, FILE, MEMBERS, SHARE, Failure, on_each
 from ledger import Ledger
+from members import merge
 
 CLUSTER = Cluster(Variant())
 # The working directory of the operator on every host, and of the test.
@@ -42,11 +42,6 @@ def end():
 def wait(what, condition, seconds=120):
     """Like an operator, it repeats a command, a request or a check that fails."""
     return waiting.wait(what, condition, seconds, every=0.5, tolerates=(OSError, AssertionError, Failure))
-
-
-def get(url):
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
-        return json.load(answer)
 
 
 def shell(script, host=MEMBERS[0], fails=False, answers=None):
@@ -77,7 +72,7 @@ def edit(fragment, hosts=MEMBERS):
 
 
 def healthy():
-    return CLUSTER.wait_until_whole(120)
+    return CLUSTER.settle(120)
 
 
 def code(page, heading):

@@ -11,10 +11,10 @@ import secrets
 import shlex
 
 import manual
-from cluster import FILE, others
+from cluster import others
 from common import CLUSTER, configure, edit, healthy, ok, wait
 from database import sql, value
-from hosts import MEMBERS
+from hosts import FILE, MEMBERS
 
 SYSTEM = pathlib.Path(os.environ["MATRIARCH_SYSTEM"])
 PG_BIN, GLIBC = os.environ["MATRIARCH_SYSTEM_PG_BIN"], os.environ["MATRIARCH_SYSTEM_GLIBC"]

@@ -12,12 +12,13 @@ import subprocess
 import sys
 import time
 import urllib.parse
-import urllib.request
 from pathlib import Path
 
+import machine
+import network
 import waiting
+from machine import ROOT
 
-ROOT = Path(__file__).resolve().parents[3]
 WORK = Path.cwd()
 MATRIARCH, PG_BIN = sys.argv[1:3]
 JAVA = ["java", "-Xmx128m", "-XX:+UseSerialGC", "-cp",
@@ -28,10 +29,7 @@ processes = {}
 
 
 def run(*command):
-    result = subprocess.run(command, check=False, text=True, capture_output=True, timeout=300)
-    if result.returncode:
-        raise waiting.Failure(f"{command[0]}: {result.stdout}{result.stderr}")
-    return result.stdout
+    return machine.output(command, 300, stderr=subprocess.PIPE)
 
 
 def start(name, *command):
@@ -109,8 +107,7 @@ def start_prometheus():
 
 def query(expression):
     url = "http://127.0.0.1:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression})
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=30) as answer:
-        return json.load(answer)["data"]["result"]
+    return network.document(url, 30)["data"]["result"]
 
 
 def labels(expression, label):

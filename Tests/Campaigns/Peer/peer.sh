@@ -4,8 +4,8 @@
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../../.." && pwd)
-# shellcheck source=../Audit/prepare.sh
-source "$HERE/../Audit/prepare.sh"
+# shellcheck source=../../Support/Python/prepare.sh
+source "$ROOT/Tests/Support/Python/prepare.sh"
 
 if [[ " $* " == *' --list '* ]]; then exec python3 -B "$HERE/peer.py" "$@"; fi
 begin_campaign "$HERE/peer.py" "$@"

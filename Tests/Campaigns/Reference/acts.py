@@ -12,7 +12,7 @@ import manual
 import outages
 import production_site
 import reference
-from cluster import document, others
+from cluster import others
 from database import sql
 from hosts import MEMBERS, Failure, on_each, wait
 from ledger import PATHS
@@ -66,7 +66,7 @@ def long_power_cut(scene):
 
 def wait_for_primary(hosts):
     return wait("a member leads", lambda: next(
-        (host for host in hosts if document(host, "/patroni").get("role") == "primary"), None))
+        (host for host in hosts if (host.get("/patroni") or {}).get("role") == "primary"), None))
 
 
 def black_out(scene, leader, first):

@@ -11,7 +11,7 @@ import application
 import ensemble
 import manual
 import reference
-from cluster import others, request
+from cluster import others
 from database import value
 from hosts import APPLICATION, MEMBERS, SHARE, Failure, wait
 from ledger import PATHS, describe
@@ -75,7 +75,7 @@ def run(options):
 def facts(leader):
     """What an upgrade must not change."""
     return {
-        "leader": request(leader, "/leader")[0],
+        "leader": leader.ask("/leader")[0],
         "timeline": value(leader, "select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"),
         **{host.name: host.run(f"head -1 {manual.DATA}/postmaster.pid") for host in MEMBERS}}
 
@@ -99,7 +99,7 @@ def health_checks(leader):
 
     def check(host):
         while not is_over.wait(0.02):
-            status, text = request(host, "/primary" if host is leader else "/replica", method="OPTIONS", seconds=8)
+            status, text = host.ask("/primary" if host is leader else "/replica", method="OPTIONS", seconds=8)
             if status != 200:
                 failures.append((host.name, status, text))
 

@@ -2,7 +2,6 @@
 
 import collections
 import functools
-import signal
 import sys
 import time
 
@@ -25,6 +24,7 @@ import downtime
 import hosts
 import measurement
 import options
+from command_line import begin, select
 
 
 def upgrade_from_repository():
@@ -112,8 +112,8 @@ def select_steps(chosen):
     if chosen.measure:
         return list(measuring_steps(chosen))
     if chosen.ansible_upgrade:
-        return options.select(RELEASE_STEPS, chosen.only or ["*"])
-    return options.select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
+        return select(RELEASE_STEPS, chosen.only)
+    return select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
 
 
 def main():
@@ -121,7 +121,7 @@ def main():
     if not (steps := select_steps(chosen)):
         measurement.report()
         return 0
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
+    begin()
     try:
         if not chosen.resume:
             site.boot()

@@ -6,7 +6,8 @@ import ansible_cluster as cluster
 import ansible_site as site
 import ansible_timings as timings
 from ansible_site import Run, require
-from hosts import MEMBERS, ROOT, SHARE, on_each
+from hosts import MEMBERS, SHARE, on_each
+from machine import ROOT
 
 GUIDE = ROOT / "Sources/PluginInterfaces/PluginInterfaces.docc/PluginsOfYourOwn.md"
 SHARED = "/mnt/shared"

@@ -17,7 +17,7 @@ import ansible_site as site
 import ansible_timings as timings
 import manual
 from ansible_site import PROXIES, SPARE, require
-from hosts import HERE, SHARE, wait
+from hosts import SHARE, Failure, wait
 
 PAGE, SECTION = "load-balancers.md", "Connection strings"
 DRIVERS = ("libpq", "jdbc", "psycopg")
@@ -53,10 +53,10 @@ def installed():
     """Java has a host of its own, because it needs the manual's kernel parameters."""
     # Debian 12's psycopg does not get past an unreachable first host.
     site.outside(sys.executable, "-m", "pip", "install", "-q", "--upgrade", "--target", SHARE / "psycopg", *PSYCOPG)
-    site.APPLICATION.write("/usr/local/bin/pool.py", (HERE / "pool.py").read_text(), mode="755")
+    site.APPLICATION.write("/usr/local/bin/pool.py", (site.HERE / "pool.py").read_text(), mode="755")
     SPARE.run("apt-get -y install --no-install-recommends default-jdk-headless libhikaricp-java "
               "libpostgresql-jdbc-java", seconds=900)
-    SPARE.write("/opt/pool/Pool.java", (HERE / "Pool.java").read_text())
+    SPARE.write("/opt/pool/Pool.java", (site.HERE / "Pool.java").read_text())
     SPARE.run(f"javac -cp {JARS} /opt/pool/Pool.java", seconds=300)
     parameters = manual.block(PAGE, SECTION, "ini")
     before = SPARE.run("sysctl " + " ".join(line.split()[0] for line in parameters.splitlines()))
@@ -104,9 +104,9 @@ def await_steady(since):
                 if not all(len(own) > 5 and own[-5][0] > max(since, time.monotonic() - 4)
                            for own in commits(driver, way))]
 
-    with contextlib.suppress(site.Failure):
+    with contextlib.suppress(Failure):
         return wait("all threads commit", lambda: not stuck(), 90, every=1)
-    raise site.Failure(f"after 90 s, threads of these pools still do not commit: {stuck()}")
+    raise Failure(f"after 90 s, threads of these pools still do not commit: {stuck()}")
 
 
 def longest_gap(driver, way, since):

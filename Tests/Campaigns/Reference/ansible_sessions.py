@@ -6,9 +6,9 @@ import time
 
 import ansible_cluster as cluster
 import ansible_proxies as proxies
-from ansible_site import PROXIES, VIRTUAL_ADDRESS, require
+from ansible_site import HERE, PROXIES, VIRTUAL_ADDRESS, require
 from cluster import others
-from hosts import APPLICATION, HERE, MEMBERS, SHARE, wait
+from hosts import APPLICATION, MEMBERS, SHARE, wait
 
 PLACE = SHARE / "patient"
 # Longer than the kernel's longest interval between two probes, and than all timeouts of the playbook.

@@ -14,8 +14,11 @@ import threading
 import time
 
 import manual
-from hosts import ALL, APPLICATION, LOGS, ROOT, SHARE, WORK, Failure, Host, on_each
+from hosts import ALL, APPLICATION, LOGS, SHARE, WORK, Host, on_each
+from machine import ROOT
+from waiting import require
 
+HERE = pathlib.Path(__file__).resolve().parent
 SPARE = Host(5)
 PROXIES = [Host(6), Host(7)]
 # Only the steps with three clusters switch these on.
@@ -47,11 +50,6 @@ app ansible_host=10.0.0.4
 [all:vars]
 matriarch_package_file=matriarch.deb
 """
-
-
-def require(condition, complaint):
-    if not condition:
-        raise Failure(complaint)
 
 
 def as_admin(script, **options):

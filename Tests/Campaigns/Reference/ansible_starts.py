@@ -11,7 +11,8 @@ import ansible_timings as timings
 import manual
 import stranger
 from ansible_site import Run, require
-from hosts import APPLICATION, MEMBERS, ROOT, SHARE, on_each, wait
+from hosts import APPLICATION, MEMBERS, SHARE, on_each, wait
+from machine import ROOT
 
 RELEASE = "0bad75f9"
 STORE_FILES = "/var/lib/zookeeper/version-2 /etc/zookeeper/conf/zoo.cfg /var/lib/etcd/* /etc/default/etcd /etc/etcd"

@@ -7,8 +7,8 @@ import ansible_site as site
 import ansible_timings as timings
 import manual
 from ansible_site import Run, require
-from cluster import FILE, others
-from hosts import MEMBERS, on_each
+from cluster import others
+from hosts import FILE, MEMBERS, on_each
 
 MIGRATE = manual.block("ansible.md", "Moving to another store", "sh").strip()
 

@@ -13,7 +13,8 @@ import ansible_site as site
 from ansible_patroni import PLAYBOOK, TARGET
 from ansible_site import Run, require
 from ansible_starts import erase
-from hosts import MEMBERS, ROOT, SHARE, on_each
+from hosts import MEMBERS, SHARE, on_each
+from machine import ROOT
 
 RED_HAT_FILE = "/etc/patroni/patroni.yml"
 # What the unit of PGDG's package has beyond Patroni's example.

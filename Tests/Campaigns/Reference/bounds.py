@@ -8,7 +8,7 @@ import dataclasses
 
 import manual
 import playbook
-from hosts import ROOT
+from machine import ROOT
 
 
 @dataclasses.dataclass(frozen=True)

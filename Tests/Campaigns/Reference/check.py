@@ -45,7 +45,7 @@ def run(options):
         wait("writes on all paths", lambda: all(ledger.has_written(path, cut) for path in PATHS), 120)
         others(leader)[0].as_postgres(manual.commands(STEP, "explain") + manual.commands(STEP, "history"))
         leader.switch_on()
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
     journal.reload_broken_file(leader, others(leader)[0])
     is_intact = reference.judge(cluster, ledger)
     journal.check_lines()

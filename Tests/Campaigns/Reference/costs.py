@@ -46,7 +46,7 @@ def measure_idle(kind, store, seconds):
     erase(store)
     cluster = kind(Variant(archive=False, store=store, settings="bootstrap: {dcs: {loop_wait: 10}}"))
     cluster.create()
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
     hosts = [leader, *others(leader)]
     # A new cluster goes on writing WAL and keys for a while.
     time.sleep(seconds)

@@ -9,14 +9,14 @@ import ensemble
 import manual
 import reference
 from acts import afterwards
-from cluster import others, request
+from cluster import others
 from database import sql
 from hosts import LOGS, MEMBERS, Failure, on_each, wait
 
 
 def configure(cluster, change):
-    leader = cluster.wait_until_whole()
-    wait("the change is stored", lambda: request(leader, "/config", change, "PATCH")[0] == 200)
+    leader = cluster.settle()
+    wait("the change is stored", lambda: leader.ask("/config", change, "PATCH")[0] == 200)
 
 
 @contextlib.contextmanager
@@ -26,7 +26,7 @@ def leader_loses_power(cluster, leader, standby):
     victim = next(host for host in MEMBERS if host is not ensemble.leader())
     if victim is not leader:
         cluster.switch_over(leader, victim)
-        cluster.wait_until_whole()
+        cluster.settle()
     victim.cut_power()
     with afterwards(victim.switch_on):
         yield others(victim)[0], f"{victim.name} has not responded for", "takes over"
@@ -147,13 +147,13 @@ def run(options):
     directory = LOGS / "diagnosis"
     directory.mkdir(parents=True, exist_ok=True)
     for number, fault in enumerate(FAULTS, start=1):
-        leader = cluster.wait_until_whole(180)
+        leader = cluster.settle(180)
         with fault(cluster, leader, others(leader)[0]) as (host, *words):
             text, took = look(host, words)
         # The files do not name their faults, so that a reader can be asked what is wrong.
         (directory / f"{number}.txt").write_text(text)
         print(f"ok: {fault.__name__.replace('_', ' ')}; list took {took:.1f} s", flush=True)
-    leader = cluster.wait_until_whole(180)
+    leader = cluster.settle(180)
     print(leader.as_postgres("matriarch history"), end="")
     if not all("Cause" in row for row in json.loads(leader.as_postgres("matriarch history --format json"))):
         raise Failure("history does not give a cause for each row")

@@ -1,37 +1,16 @@
-"""The final checks of Tests/Campaigns/Audit on the reference cluster: bounded, back to normal, and back in time."""
+"""The final checks on the reference cluster: bounded, back to normal, and back in time."""
 
-import pathlib
 
 import ensemble
 import manual
-from cluster import FILE, others
-from database import sql
+from cluster import others
 from final_checks import bounded, in_time, normal
-from final_checks.access import Member, Site, processes_in
 from hosts import MEMBERS, WORK, Failure, on_each, wait
-
-
-def member(host):
-    def value(*statements):
-        rows = sql(host, "set statement_timeout = '120s'", *statements, database="postgres")
-        return rows[0][0] if rows else ""
-
-    data = host.disk / pathlib.Path(manual.DATA).name
-    return Member(host.name, host.address, 5432, 8008, data, data.with_suffix(".matriarch"), value,
-                  lambda: processes_in(f"/proc/{host.init()}/ns/pid", data.stat().st_uid))
-
-
-SITE = Site([member(host) for host in MEMBERS],
-            lambda *words: MEMBERS[0].as_postgres(f"matriarch {' '.join(words)} -c {FILE}"))
-
-
-def record():
-    return normal.record(SITE)
 
 
 def restart(cluster, reverts):
     """Stops all hosts, and takes a snapshot of their data or goes back to it. The archive is on none of them."""
-    leader = cluster.wait_until_whole(180)
+    leader = cluster.settle(180)
     for host in [*others(leader), leader]:
         host.run("systemctl stop matriarch", seconds=330)
     on_each(MEMBERS, lambda host: host.run("systemctl stop zookeeper"))
@@ -48,11 +27,11 @@ def restart(cluster, reverts):
 
 
 def go_back_in_time(cluster):
-    in_time.prepare(SITE)
+    in_time.prepare(cluster)
     restart(cluster, reverts=False)
-    end = in_time.go_on(SITE)
+    end = in_time.go_on(cluster)
     restart(cluster, reverts=True)
-    return in_time.check(SITE, end, 4 * manual.TTL)
+    return in_time.check(cluster, end, 4 * manual.TTL)
 
 
 def passes(title, check, *arguments):
@@ -66,6 +45,6 @@ def passes(title, check, *arguments):
 
 def judge(cluster, undisturbed):
     """Prints and returns whether all three checks pass. No client may write meanwhile."""
-    return all([passes("back to normal", normal.check, SITE, undisturbed),
-                passes("bounded", bounded.check_after_checkpoints, SITE),
+    return all([passes("back to normal", normal.check, cluster, undisturbed),
+                passes("bounded", bounded.check_after_checkpoints, cluster),
                 passes("back in time", go_back_in_time, cluster)])

@@ -4,8 +4,7 @@ import collections
 import json
 import re
 
-from cluster import FILE
-from hosts import MEMBERS, Failure, wait
+from hosts import FILE, MEMBERS, Failure, wait
 
 FAILED_RELOAD = "the last reload failed"
 PRIORITIES = {"DEBUG": "7", "INFO": "6", "WARNING": "4", "ERROR": "3", "CRITICAL": "2"}

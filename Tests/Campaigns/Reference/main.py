@@ -3,7 +3,6 @@
 import functools
 import importlib
 import pathlib
-import signal
 import sys
 
 import acts
@@ -23,6 +22,7 @@ import rows
 import site_setup
 import soak
 import stalls
+from command_line import begin, select
 
 
 def main():
@@ -35,7 +35,7 @@ def main():
         (chosen.stalls, benchmark, stalls.ROWS), (chosen.costs, costs, costs.COSTS),
     ):
         if is_chosen:
-            run = functools.partial(runner.run, options.select(catalogue, chosen.only or ["*"]))
+            run = functools.partial(runner.run, select(catalogue, chosen.only))
     if chosen.script:
         script = pathlib.Path(chosen.script)
         sys.path.append(str(script.parent))
@@ -52,7 +52,7 @@ def main():
         if not (due := measurement.due(downtime.BY_HAND, chosen)):
             return 0
         run = functools.partial(benchmark.record, due)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
+    begin()
     try:
         if chosen.soak or chosen.diagnose or chosen.stalls:
             hosts.on_each(hosts.MEMBERS, lambda host: host.add_disk())

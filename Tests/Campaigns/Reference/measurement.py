@@ -16,8 +16,9 @@ import types
 
 import downtime
 import manual
-import options
-from hosts import MEMBERS, ROOT
+from command_line import select
+from hosts import MEMBERS
+from machine import ROOT
 
 # Debian's packages, and the names of their programs in a result.
 PACKAGES = {"matriarch": downtime.OURS, "postgresql-15": "PostgreSQL", "zookeeper": "ZooKeeper", "etcd-server": "etcd",
@@ -71,7 +72,7 @@ def due(lines, chosen):
     """The row and the agent of each result that these lines lack, among the rows of --only."""
     commit()
     rows = [types.SimpleNamespace(name=line.row) for line in downtime.PLAYBOOK + downtime.BY_HAND]
-    names = {row.name for row in options.select(rows, chosen.only or ["*"])}
+    names = {row.name for row in select(rows, chosen.only)}
     return [(row, agent) for row, agent in downtime.missing(results(), lines) if row in names]
 
 

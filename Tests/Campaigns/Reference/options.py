@@ -1,9 +1,7 @@
 """The command line. It needs only the standard library, so that reference.sh can check it before anything is built."""
 
 import argparse
-import fnmatch
 import os
-import sys
 
 
 def positive(text):
@@ -70,16 +68,6 @@ def parse():
     if options.resume and not (options.ansible or options.ansible_upgrade):
         parser.error("--resume needs --ansible or --ansible-upgrade")
     return options
-
-
-def select(catalogue, patterns):
-    """The entries whose names match one of the patterns of --only."""
-    names = [one.name for one in catalogue]
-    for pattern in patterns:
-        if not fnmatch.filter(names, pattern):
-            print(f"error: {pattern} is none of {', '.join(names)}", file=sys.stderr)
-            sys.exit(2)
-    return [one for one in catalogue if any(fnmatch.fnmatch(one.name, pattern) for pattern in patterns)]
 
 
 if __name__ == "__main__":

@@ -7,7 +7,6 @@ import bounds
 import ensemble
 import manual
 import psycopg2
-from cluster import document
 from database import connect, value
 from hosts import MEMBERS, Failure, on_each, wait
 
@@ -59,7 +58,7 @@ def leader_cut_off(scene):
 
 
 def is_in_failsafe_mode(host):
-    return document(host, "/patroni").get("failsafe_mode_is_active", False)
+    return (host.get("/patroni") or {}).get("failsafe_mode_is_active", False)
 
 
 def servers():
@@ -91,7 +90,7 @@ def unnoticed(scene, leader):
 def act(fault, seconds):
     """Returns what the soak calls. The watch goes on after the outage, until the leader has a lease again."""
     def perform(scene):
-        leader = scene.cluster.wait_until_whole()
+        leader = scene.cluster.settle()
         with unnoticed(scene, leader):
             with fault(scene):
                 # The outage lasts so long whatever the cluster does. The soak judges the gaps.

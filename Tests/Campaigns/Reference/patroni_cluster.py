@@ -1,8 +1,8 @@
 """The same cluster with Patroni as its agent."""
 
 import manual
-from cluster import FILE, Cluster
-from hosts import MEMBERS, on_each
+from cluster import Cluster
+from hosts import FILE, MEMBERS, on_each
 
 # As in Patroni's own example.
 UNIT = f"""[Unit]

@@ -9,9 +9,9 @@ import time
 import manual
 import pooler
 import reference
-from cluster import FILE, Cluster, Variant, document, erase, others, request
+from cluster import Cluster, Variant, erase, others
 from database import sql
-from hosts import APPLICATION, MEMBERS, SHARE, Failure, save_logs, wait
+from hosts import APPLICATION, FILE, MEMBERS, SHARE, Failure, save_logs, wait
 from patroni_cluster import PatroniCluster
 
 RATE = 50
@@ -23,7 +23,7 @@ def switchover(cluster, leader, choices):
 
 
 def restart(_cluster, host, _choices=None):
-    status, text = request(host, "/restart", {}, seconds=120)
+    status, text = host.ask("/restart", {}, seconds=120)
     if status != 200:
         raise Failure(f"restart of {host.name}: {text}")
 
@@ -33,19 +33,19 @@ def rolling_restart(cluster, leader, _choices):
         # Otherwise it would skip the members that the last one has restarted.
         output = leader.as_postgres("matriarch flush restart --force; matriarch restart --switchover --force",
                                     seconds=300)
-        if cluster.wait_until_whole() is leader:
+        if cluster.settle() is leader:
             raise Failure(f"there was no switchover: {output}")
         return
     for host in others(leader):
         restart(cluster, host)
-        cluster.wait_until_whole()
+        cluster.settle()
     cluster.switch_over(leader, others(leader)[0])
 
 
 def set_pause(leader, is_paused):
-    wait("the setting is stored", lambda: request(leader, "/config", {"pause": is_paused}, "PATCH")[0] == 200)
+    wait("the setting is stored", lambda: leader.ask("/config", {"pause": is_paused}, "PATCH")[0] == 200)
     wait("all members know it", lambda: all(
-        document(host, "/patroni").get("pause", False) == is_paused for host in MEMBERS))
+        (host.get("/patroni") or {}).get("pause", False) == is_paused for host in MEMBERS))
 
 
 def agent_upgrade(cluster, leader, choices):
@@ -53,7 +53,7 @@ def agent_upgrade(cluster, leader, choices):
     if cluster.unit == "patroni":
         set_pause(leader, True)
         host.run("systemctl restart patroni")
-        cluster.wait_until_whole()
+        cluster.settle()
         set_pause(leader, False)
         return
     output = host.run(f"""cd /usr/bin; cp matriarch matriarch.new; mv matriarch.new matriarch
@@ -127,7 +127,7 @@ def measure(cluster, options, seed):
     operations = [OPERATIONS[number % len(OPERATIONS)] for number in range(options.planned)]
     choices.shuffle(operations)
     outcomes = collections.defaultdict(list)
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
     for number, operation in enumerate(operations, 1):
         clients, wall, before = Clients(f"pgbench-{cluster.unit}-{number}", leader), time.time(), leader
         complaints = []
@@ -135,7 +135,7 @@ def measure(cluster, options, seed):
             operation(cluster, leader, choices)
         except Failure as failure:
             complaints.append(f"the operation has failed: {failure}")
-        leader = cluster.wait_until_whole()
+        leader = cluster.settle()
         # HAProxy acts on a failed health check only with the next one, 2 s later.
         clients.wait_for_commits(leader, 2 * RATE)
         outcome = clients.end()
@@ -158,7 +158,7 @@ def report(cluster, outcomes):
               f"{max(waits):.2f} | {sum(one > 1 for one in waits)} |")
     everything = [one for own in outcomes.values() for one in own]
     acknowledged = sum(one.commits for one in everything)
-    lost = max(0, acknowledged - commits(cluster.wait_until_whole()))
+    lost = max(0, acknowledged - commits(cluster.settle()))
     return all([reference.verdict(sum(len(one.errors) for one in everything), "errors"),
                 reference.verdict(lost, f"of {acknowledged} commits lost")])
 
@@ -169,9 +169,9 @@ def run(options):
     has_passed = True
     if not options.no_matriarch:
         cluster = create(Cluster)
-        cluster.wait_until_whole().as_postgres("matriarch backup create")
+        cluster.settle().as_postgres("matriarch backup create")
         has_passed = report(cluster, measure(cluster, options, seed))
-        has_passed &= reference.audit(cluster.wait_until_whole())
+        has_passed &= reference.audit(cluster.settle())
         save_logs("planned")
     if not options.no_patroni:
         cluster = create(PatroniCluster)

@@ -4,8 +4,8 @@ import shlex
 
 import manual
 import yaml
-from cluster import FILE, merge
-from hosts import APPLICATION, MEMBERS
+from hosts import APPLICATION, FILE, MEMBERS
+from members import merge
 
 PAGE = "load-balancers.md"
 HAPROXY_CALLBACKS = manual.block(PAGE, "HAProxy", "yaml")

@@ -9,12 +9,13 @@ import application
 import manual
 import production
 import production_site
-from cluster import FILE, Cluster, Variant
+from cluster import Cluster, Variant
 from database import sql, value
-from hosts import APPLICATION, MEMBERS, ROOT, Failure, wait
+from hosts import APPLICATION, FILE, MEMBERS, Failure, wait
+from machine import AUDIT
 
 
-def build(has_profile=False, is_like_playbook=False, before_reports=lambda: None):
+def build(has_profile=False, is_like_playbook=False, before_reports=lambda cluster: None):
     """Returns the cluster, and the ledger of its writers. `before_reports` is called while nothing holds up replay."""
     variant = production_site.VARIANT if has_profile else Variant()
     cluster = Cluster(dataclasses.replace(variant, is_like_playbook=is_like_playbook))
@@ -26,7 +27,7 @@ def build(has_profile=False, is_like_playbook=False, before_reports=lambda: None
     cluster.create_tables()
     print(MEMBERS[0].as_postgres(manual.commands("Start", "matriarch list")), end="")
     if has_profile:
-        production_site.start(cluster.wait_until_whole())
+        production_site.start(cluster.settle())
         ledger = application.start_writers()
     else:
         application.subscribe(cluster)
@@ -36,7 +37,7 @@ def build(has_profile=False, is_like_playbook=False, before_reports=lambda: None
     APPLICATION.as_postgres(manual.commands("Connect through a load balancer"))
     if not has_profile:
         leader.as_postgres(manual.all_commands("Make backups"))
-    before_reports()
+    before_reports(cluster)
     if has_profile:
         production_site.start_clients()
     application.start_reports()
@@ -80,7 +81,7 @@ def audit(leader, has_profile=False):
                "--timeout", "900", *archive,
                *(f"{host.name}=host={host.address} user=postgres" for host in MEMBERS)]
     try:
-        script = (ROOT / "Tests/Campaigns/Audit/audit.py").read_text()
+        script = AUDIT.read_text()
         output = leader.as_postgres(shlex.join(command), text=script, seconds=3600)
     except Failure as failure:
         print(f"FAILED: the audit: {failure}")
@@ -93,7 +94,7 @@ def judge(cluster, ledger):
     """Ends the application, prints what it was told beside what the servers have, and returns whether they agree."""
     application.stop_reports()
     application.stop_writers()
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
     if has_profile := cluster.variant.has_profile:
         production_site.stop(leader)
     print(f"{len(ledger.acknowledged())} commits were acknowledged")

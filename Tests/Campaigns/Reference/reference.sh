@@ -29,6 +29,7 @@ ROOT=$(cd "$HERE/../../.." && pwd)
 # shellcheck source=../../setup.sh
 source "$ROOT/Tests/setup.sh"
 export PYTHONDONTWRITEBYTECODE=1
+HARNESS=$ROOT/Tests/Support/Python
 
 # The release to which docs/tasks/downgrade.md leads back.
 PREVIOUS_RELEASE=7524e291
@@ -172,7 +173,7 @@ trap 'exit 130' INT TERM HUP
 # use DIRECTORY: the following commands work on the hosts of this directory.
 use() {
     finish
-    place=$1 hosts=(bash "$HERE/hosts.sh" "$1")
+    place=$1 hosts=(bash "$HARNESS/Systemd/hosts.sh" "$1")
     has --resume || "${hosts[@]}" down || fail_setup 'the hosts of an earlier run could not be ended'
 }
 
@@ -213,7 +214,7 @@ install_postgres() {
 
 # drive PROGRAM: runs it on the hosts' network. The hosts must not inherit the lock.
 drive() {
-    PYTHONPATH=$ROOT/Tests/Support/Profile:$ROOT/Tests/Support/Python:$ROOT/Tests/Campaigns/Audit \
+    PYTHONPATH=$ROOT/Tests/Support/Profile:$HARNESS:$HARNESS/Systemd \
         MATRIARCH_HOSTS=$place MATRIARCH_PACKAGE=$(realpath "$package") \
         "${hosts[@]}" net "$venv/bin/python3" -u "$HERE/$1" "${arguments[@]}" </dev/null 9>&- &
     driver=$!

@@ -3,9 +3,12 @@
 import json
 import pathlib
 import re
+import sys
 import tempfile
 import unittest
 from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Support/Python/Systemd"))
 
 import downtime
 import playbook

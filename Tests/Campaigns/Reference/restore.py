@@ -96,7 +96,7 @@ def run(options):
     print(host.as_postgres(commands("Afterwards", "backup create")), end="")
     application.stop_reports()
     application.stop_writers()
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
     results.append(reference.audit(leader))
     rows = sql(leader, "select count(*) from writes")[0][0]
     return all([

@@ -11,7 +11,7 @@ import ensemble
 import manual
 import pooler
 import yaml
-from cluster import Variant, others, request
+from cluster import Variant, others
 from database import connect, sql, value
 from hosts import APPLICATION, MEMBERS, Failure, wait
 
@@ -36,7 +36,7 @@ def make_large(bench):
             execute format('create table t%s (a text)', i);
             if i % 500 = 0 then commit; end if;
         end loop; end $$;""")
-    bench.cluster.wait_until_whole(600)
+    bench.cluster.settle(600)
     for host in [leader, *others(leader)]:
         wait("it has replayed all", lambda host=host: has_tables(host), 600, every=1)
         APPLICATION.as_postgres(f"psql -c checkpoint -h {host.address} app", seconds=600)
@@ -162,7 +162,7 @@ def switchover(bench, leader):
 
 
 def restart(bench, leader):
-    status, text = request(leader, "/restart", {}, seconds=bench.limit)
+    status, text = leader.ask("/restart", {}, seconds=bench.limit)
     if status != 200:
         raise Failure(f"restart: {text}")
 

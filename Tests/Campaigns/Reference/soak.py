@@ -17,6 +17,7 @@ import remedies
 from acts import Scene
 from bounds import CAUTION, RECOVERY
 from cluster import others
+from final_checks import normal
 from hosts import MEMBERS, Failure, save_logs, wait
 from ledger import describe
 
@@ -38,7 +39,7 @@ class Soak:
         self.undisturbed = {}
         self.cluster, self.ledger = reference.build(
             has_profile=options.profile != "plain", is_like_playbook=True,
-            before_reports=lambda: self.undisturbed.update(ending.record()))
+            before_reports=lambda cluster: self.undisturbed.update(normal.record(cluster)))
         self.leader = application.settle(self.cluster, self.ledger)
         reference.make_ready(self.cluster, self.leader)
         self.began = self.watched_until = time.monotonic()
@@ -112,7 +113,7 @@ class Soak:
         lines = []
 
         def is_silent():
-            text = self.cluster.wait_until_whole().as_postgres("matriarch list")
+            text = self.cluster.settle().as_postgres("matriarch list")
             # Each finding begins with a blank, and its remedy with two.
             lines[:] = re.findall(r"^ \S.*(?:\n  .*)*", text, re.M)
             if not self.cluster.variant.has_profile:

@@ -10,41 +10,34 @@ import subprocess
 import sys
 
 import machine
-from local_cluster import Cluster, Host, Plan
-from machine import Failure, wait
+from local_cluster import Cluster, Host, Plan, add_network
+from machine import Failure, shell, wait
+from store_servers import ZooKeeper
 
 LINK = pathlib.Path(__file__).with_name("link.py")
-
-
-def shell(script):
-    status, output = machine.run(["bash", "-ec", script])
-    if status:
-        raise Failure(f"{script}: {output}")
 
 
 class Place:
     def __init__(self, world, name, number):
         self.world, self.name, self.number = world, name, number
         self.address, self.near = f"10.{number}.0.2", f"10.9.{number}.2"
-        self.members, self.ensemble, self.store = [], None, Store(self)
-        shell(f"ip netns add {name}; ip tuntap add mode tap name {name}; ip tuntap add mode tap name {name}-far")
+        self.members, self.store = [], Store(world, f"{name}-store", number, self.near, name)
+        self.store.peer_address = self.address
+        add_network(name, f"{name}-near", f"10.9.{number}")
+        shell(f"ip tuntap add mode tap name {name}; ip tuntap add mode tap name {name}-far")
         # A packet between two places passes two such links.
         self.link = subprocess.Popen([sys.executable, "-B", LINK, name, f"{name}-far", str(world.options.delay / 2)],
                                      stdin=subprocess.DEVNULL)
         wait("the link is connected", lambda: "LOWER_UP" in machine.run(
             ["bash", "-c", f"ip link set {name}-far up; ip link show {name}-far"])[1], 10)
         shell(f"""ip link set {name}-far netns {name}
-            ip link add name {name}-near type veth peer name near netns {name}
-            ip address add 10.{number}.0.1/24 dev {name}; ip address add 10.9.{number}.1/24 dev {name}-near
-            ip link set {name} mtu 1500 up; ip link set {name}-near up
-            ip -n {name} address add {self.address}/24 dev {name}-far; ip -n {name} address add {self.near}/24 dev near
-            for link in lo near {name}-far; do ip -n {name} link set $link up; done
+            ip address add 10.{number}.0.1/24 dev {name}; ip link set {name} mtu 1500 up
+            ip -n {name} address add {self.address}/24 dev {name}-far; ip -n {name} link set {name}-far up
             ip -n {name} route add default via 10.{number}.0.1""")
 
     def boot(self):
         for host in [self.store, *self.members]:
-            host.boot()
-            host.start()
+            host.power_on()
 
     def cut_power(self):
         running = [host for host in [self.store, *self.members] if host.init]
@@ -75,7 +68,7 @@ class Place:
             shell(f"tc qdisc del dev {self.name} root")
 
     def call(self, *words):
-        return self.members[0].call(self.world.plan.programs / "matriarch", *words, "-c", self.members[0].file)
+        return self.members[0].matriarch(*words)
 
     def operate(self, *words, expects="", fails=False):
         status, output = self.call(*words)
@@ -83,23 +76,8 @@ class Place:
             raise Failure(f"{self.name}: matriarch {' '.join(words)}: status {status}, expected '{expects}': {output}")
 
 
-class Store(Host):
-    """A place's host that runs ZooKeeper instead of an agent."""
-
-    def __init__(self, place):
-        super().__init__(place.world, f"{place.name}-store", 2181, None, place.near, place.name)
-        self.place = place
-
-    def start(self):
-        ensemble, write = self.place.ensemble, self.cluster.account.write
-        servers = "".join(f"server.{one.number}={one.address}:2888:3888\n" for one in ensemble if len(ensemble) > 1)
-        write(self.disk / "myid", str(self.place.number))
-        write(self.disk / "zoo.cfg", f"dataDir={self.disk}\nclientPort={self.port}\ntickTime=1000\ninitLimit=10\n"
-                                     f"syncLimit=2\nadmin.enableServer=false\n{servers}")
-        self.agent = self.spawn(
-            self.cluster.logs / f"{self.name}.log", "java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-            "-XX:-UsePerfData", "-cp", "/usr/share/java/zookeeper.jar",
-            "org.apache.zookeeper.server.quorum.QuorumPeerMain", self.disk / "zoo.cfg")
+class Store(ZooKeeper):
+    TIMINGS = "tickTime=1000\ninitLimit=10\nsyncLimit=2\n"
 
 
 class Member(Host):
@@ -109,7 +87,7 @@ class Member(Host):
         number = len(place.members) + 1
         super().__init__(place.world, f"{place.name}{number}", 5430 + number, 8000 + number, place.near, place.name)
         self.place, self.scope, self.dynamic = place, scope, dynamic
-        self.url = f"http://{place.address}:{self.rest_port}"
+        self.far_url = f"http://{place.address}:{self.rest_port}"
         place.members.append(self)
         self.cluster.hosts.append(self)
         self.cluster.configure(self)
@@ -128,28 +106,24 @@ class World(Cluster):
     def adjust(self, host, file):
         place = host.place
         del file["embedded"], file["wal_archive"]
-        file.update(scope=host.scope, site=place.name,
-                    zookeeper={"hosts": [f"{one.address}:{one.store.port}" for one in place.ensemble]})
+        file.update(place.store.section(), scope=host.scope, site=place.name)
         for section, port in [("restapi", host.rest_port), ("postgresql", host.port)]:
-            file[section].update(listen=f"0.0.0.0:{port}", connect_address=f"{place.address}:{port}")
+            file[section].update(connect_address=f"{place.address}:{port}")
         file["bootstrap"]["dcs"].update(loop_wait=2, synchronous_mode=True, **host.dynamic)
         file["bootstrap"]["pg_hba"] += [f"host {name} all 10.0.0.0/8 scram-sha-256" for name in ("all", "replication")]
         file["postgresql"]["parameters"].update(
             unix_socket_directories="", shared_buffers="32MB", wal_init_zero="on", wal_recycle="on")
 
-    def settle(self, members=None):
-        """Waits until one of the members is the primary, and the others stream its timeline. Returns the primary."""
-        def whole():
-            primaries = [member for member in members or self.hosts if member.get("/primary")]
-            if len(primaries) != 1:
-                raise Failure(f"the primaries are {[member.name for member in primaries]}")
-            timeline = int(primaries[0].sql("select pg_walfile_name(pg_current_wal_lsn())")[:8], 16)
-            for member in set(members or self.hosts) - set(primaries):
-                if member.sql("select status, received_tli from pg_stat_wal_receiver") != f"streaming|{timeline}":
-                    raise Failure(f"{member.name} is not streaming")
-            return primaries[0]
-
-        return wait("one member is the primary, and the others stream", whole, 120)
+    def whole(self, members=None):
+        """One of these members, or of all, is the primary, and the others stream its timeline."""
+        primaries = [member for member in members or self.hosts if member.get("/primary")]
+        if len(primaries) != 1:
+            raise Failure(f"the primaries are {[member.name for member in primaries]}")
+        timeline = int(primaries[0].sql("select pg_walfile_name(pg_current_wal_lsn())")[:8], 16)
+        for member in set(members or self.hosts) - set(primaries):
+            if member.sql("select status, received_tli from pg_stat_wal_receiver") != f"streaming|{timeline}":
+                raise Failure(f"{member.name} is not streaming")
+        return primaries[0]
 
     def logged(self, text):
         return sum((self.logs / f"{member.name}-agent.log").read_text().count(text) for member in self.hosts)
@@ -160,9 +134,7 @@ class World(Cluster):
     def audit(self):
         """Runs on the router, which reaches all members without a delay."""
         self.settle()
-        status, output = machine.run([*self.account.prefix, *self.audit_command()], 300, cwd=self.work)
-        if status:
-            raise Failure(output)
+        output = machine.output([*self.account.prefix, *self.audit_command()], 300, cwd=self.work)
         return output.strip().splitlines()[-1]
 
     def dismantle(self, logs):

@@ -19,8 +19,10 @@ import time
 from machine import Failure, wait
 from places import Member, World
 from traffic import Writers
+from waiting import require
 
 POSTGRES_PORTS = "5431,5432"
+SWAP = ("swap-sites", "--force", "--partner-url")
 
 
 def say(world, text):
@@ -28,20 +30,14 @@ def say(world, text):
     print(text, flush=True)
 
 
-def require(condition, text):
-    if not condition:
-        raise Failure(text)
-
-
 def two_sites(world):
     east, west = world.places
-    east.ensemble, west.ensemble = [east], [west]
     remote = {"host": f"{east.address},{east.address}", "port": POSTGRES_PORTS, "primary_slot_name": "west"}
     for _ in range(2):
         Member(east, "east", {"slots": {"west": {"type": "physical"}}})
         Member(west, "west", {"standby_cluster": remote})
     east.boot()
-    world.settle(east.members)
+    wait("east is whole", lambda: world.whole(east.members), 120)
     west.boot()
     world.settle()
     return east, west
@@ -52,8 +48,8 @@ def disturbed_swap(old, new, fault, chance):
     with contextlib.ExitStack() as faults:
         if fault == "slow link":
             faults.enter_context(new.slowed(chance.choice(["500kbit", "2mbit", "4mbit"])))
-        command = old.members[0].launch(old.world.logs / "campaign.log", "swap-sites", "--force", "--partner-url",
-                                        new.members[0].url, "-c", old.members[0].file)
+        command = old.members[0].launch(old.world.logs / "campaign.log", *SWAP, new.members[0].far_url,
+                                        "-c", old.members[0].file)
         # Half of the faults begin when the primary stops, which is when they can do most harm.
         if fault != "slow link" and chance.random() < 0.5:
             while command.poll() is None and any(member.get("/primary") for member in old.members):
@@ -76,16 +72,14 @@ def swaps(world):
     copies = world.logged("done: clone")
     for number in range(1, 2 * world.options.rounds + 1):
         writers.resume()
-        start, outcome = time.monotonic(), ""
+        start, outcome, url = time.monotonic(), "", new.members[0].far_url
         fault = chance.choice(["slow link", "cut link", "cut replication", "killed command"] + [""] * 8)
         world.note(f"swap {number}: {fault}")
         if not fault:
-            old.operate("swap-sites", "--force", "--partner-url", new.members[0].url)
+            old.operate(*SWAP, url)
         elif status := disturbed_swap(old, new, fault, chance):
             outcome = f", status {status}, run again"
-            wait("the command succeeds again",
-                 lambda old=old, new=new: not old.call("swap-sites", "--force", "--partner-url", new.members[0].url)[0],
-                 120, every=2)
+            wait("the command succeeds again", lambda old=old, url=url: not old.call(*SWAP, url)[0], 120, every=2)
         require(writers.resume().place is new and world.settle().place is new, f"{new.name} is not the primary site")
         gap = writers.gap(start)
         if not fault:
@@ -106,10 +100,10 @@ def is_replaced(place):
 def disasters(world):
     east, west = two_sites(world)
     follower = next(member for member in west.members if not member.get("/standby-leader"))
-    east.operate("edit-config", "--force", "-s", f"partner.urls={follower.url}")
+    east.operate("edit-config", "--force", "-s", f"partner.urls={follower.far_url}")
     for place, role in [(east, "west: standby"), (west, "east: primary")]:
         wait(f"{place.name} shows its partner", lambda place=place, role=role: role in place.call("list")[1])
-    metrics = world.settle().get("/metrics", bytes.decode)
+    metrics = world.settle().get("/metrics", str)
     require("matriarch_partner_at_risk_bytes{" in metrics, "the metrics lack the data at risk")
     west.operate("promote-cluster", "--force", expects="--replace-partner", fails=True)
 
@@ -174,7 +168,7 @@ def disasters(world):
 def stretched(world):
     east, west, witness = world.places
     for place in world.places:
-        place.ensemble = world.places
+        place.store.ensemble = [one.store for one in world.places]
     for place in (east, west, east, west):
         Member(place, "stretched", {})
     for place in world.places:

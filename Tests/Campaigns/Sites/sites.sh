@@ -4,8 +4,8 @@
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../../.." && pwd)
-# shellcheck source=../Audit/prepare.sh
-source "$HERE/../Audit/prepare.sh"
+# shellcheck source=../../Support/Python/prepare.sh
+source "$ROOT/Tests/Support/Python/prepare.sh"
 
 begin_campaign "$HERE/sites.py" "$@"
 ensure_installed "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_CUT[@]}" 'iproute2|command -v ip'

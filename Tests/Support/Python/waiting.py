@@ -7,6 +7,11 @@ class Failure(Exception):
     """A command has failed, or a condition has not come true in time."""
 
 
+def require(condition, complaint):
+    if not condition:
+        raise Failure(complaint)
+
+
 def wait(what, condition, seconds, every=0.2, tolerates=()):
     """Returns the condition's first true value. The exceptions in `tolerates` count as false."""
     deadline = time.monotonic() + seconds

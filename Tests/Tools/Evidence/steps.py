@@ -53,12 +53,11 @@ SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", FAULT_CAMPAIGN, "Tests/Campaigns/Fuzz
 RULE_MODULES = ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")
 CODE = Inputs(has_version=False).without(
     "*.md", "docs/*", ".github/*", "Tests/Tools/Evidence/*", "Tests/Tools/Lint/*", *COLLECTION, SIMULATOR, MUTATIONS)
-LOCAL = CODE.without("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "Tests/Campaigns/Containers/*",
-                     "examples/packages/*", "examples/containers/*", ".mkdocs.yml")
+ON_HOSTS = ("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "Tests/Support/Python/Systemd/*",
+            "Tests/Campaigns/Containers/*", "examples/containers/*", ".mkdocs.yml")
+LOCAL = CODE.without(*ON_HOSTS, "examples/packages/*")
 LOCAL_CAMPAIGN = LOCAL.without(*SWIFT_CAMPAIGNS)
-FAULTS = CODE.without(
-    "Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*", "Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*",
-    "Tests/Campaigns/Containers/*", "examples/containers/*", ".mkdocs.yml")
+FAULTS = CODE.without("Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*", *ON_HOSTS)
 # The comparison with Patroni reads the table of intentional differences.
 PEER_FILES = ("Tests/Campaigns/Peer/*.py", "Tests/Campaigns/Peer/*.jsonl", *pages("features"))
 # `core` of Package.swift without its tests. evidence_test.py compares the two.
@@ -78,6 +77,7 @@ ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages(*ANSIBLE_PAGES))._replace(h
 ANSIBLE_UPGRADE = ANSIBLE.including(code_of=pages("downgrade"))
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
+FINAL_CHECKS = "Tests/Support/Python/final_checks/*"
 AUDIT, EXTRAS, REFERENCE = (f"Tests/Campaigns/{name}" for name in ("Audit", "Extras", "Reference"))
 # A step's own files: those of its inputs that are its test, or the part of the product that it is about. A change of
 # one makes the step due. A step of the core needs none, because every change of the product makes it due.
@@ -89,12 +89,12 @@ OWN_FILES = {
     "zookeeper-3.9": ("Plugins/ZooKeeperStore/*", "Tests/StoreTests/*ZooKeeper*"),
     "archive": ("Plugins/WALArchive/*", "Sources/AgentRuntime/Archive/*", "Sources/PostgresControl/WAL/*",
                 f"{AUDIT}/archiv*"),
-    "bounded": ("Sources/HighAvailability/Replication/*", f"{AUDIT}/checkpoints.py", f"{AUDIT}/final_checks/*"),
+    "bounded": ("Sources/HighAvailability/Replication/*", f"{AUDIT}/checkpoints.py", FINAL_CHECKS),
     **dict.fromkeys(("exchange", "exchange-17"), (
         "Sources/HighAvailability/Replication/*", "Sources/ClusterStore/*", f"{AUDIT}/exchange.py")),
-    "normal": (f"{AUDIT}/repairs.py", f"{AUDIT}/final_checks/*"),
+    "normal": (f"{AUDIT}/repairs.py", FINAL_CHECKS),
     **dict.fromkeys(("reverts", "reverts-async"), (
-        "Sources/PostgresControl/Rewind/*", f"{AUDIT}/reverts.py", f"{AUDIT}/final_checks/*")),
+        "Sources/PostgresControl/Rewind/*", f"{AUDIT}/reverts.py", FINAL_CHECKS)),
     "backups": ("Sources/HighAvailability/Maintenance/Backups/*", "Sources/OperatorCLI/Backup/*", "examples/backups/*",
                 f"{AUDIT}/backups.py"),
     "recipes": (*pages("members", "passwords", "security", "restart", "tls"), f"{EXTRAS}/check_recipes.py"),

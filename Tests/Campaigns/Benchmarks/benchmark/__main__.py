@@ -10,7 +10,6 @@ import os
 import pathlib
 import platform
 import re
-import signal
 import subprocess
 import sys
 import threading
@@ -18,7 +17,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 
-from campaign import path
+from command_line import begin, path
 from machine import Failure
 
 from . import archive, growth, switchover, table, wide
@@ -115,8 +114,7 @@ def main() -> int:
     if options.page:
         table.save(table.load())
         return 0
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
+    begin()
     run = Run(options)
     try:
         for stage in STAGES:

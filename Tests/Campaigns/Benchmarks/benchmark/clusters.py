@@ -2,7 +2,6 @@
 
 import argparse
 import atexit
-import concurrent.futures
 import contextlib
 import json
 import os
@@ -11,15 +10,14 @@ import shlex
 import struct
 import subprocess
 import time
-import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import machine
 from etcd_cluster import EtcdCluster
-from final_checks.access import processes_where
-from local_cluster import PASSWORD, Host, merge
+from local_cluster import PASSWORD, Host
 from machine import Failure, wait
+from members import merge
 
 OURS, PATRONI, BARE = "Matriarch", "Patroni", "PostgreSQL"
 TABLE = "create table t (id int primary key, at timestamptz, a text, b text, c text)"
@@ -50,7 +48,6 @@ class Member(Host):
     def __init__(self, cluster: "Stand", number: int) -> None:
         self.ports = machine.Ports()
         super().__init__(cluster, f"pg{number}", self.ports[1], self.ports[2])
-        self.data = self.disk / "data"
 
     def initialize(self) -> None:
         """Creates data that each agent adopts."""
@@ -126,14 +123,6 @@ class Member(Host):
                 primary_conninfo=f"{servers} user=replicator password={PASSWORD} target_session_attrs=read-write")}
         self.agent = self.spawn(cluster.logs / f"{self.name}.log", *commands[cluster.program])
 
-    def processes(self) -> dict[int, str]:
-        """The name of each process of this host."""
-        space, names = os.readlink(f"/proc/{self.init.pid}/ns/pid_for_children"), {}
-        for process in processes_where(lambda one: os.readlink(one / "ns/pid") == space):
-            with contextlib.suppress(OSError):
-                names[int(process.name)] = (process / "comm").read_text().strip()
-        return names
-
     def cpu(self, with_postgres: bool = True) -> float:
         """The processor seconds of this host so far, with those of processes that have ended."""
         total = 0.0
@@ -153,20 +142,6 @@ class Member(Host):
         user, system, wall = map(float, output.split()[-3:])
         return Cost(user + system, wall)
 
-    def request(self, method: str, path: str, body: object = None, statuses: tuple[int, ...] = (200, 202)) -> str:
-        request = urllib.request.Request(f"http://{self.address}:{self.rest_port}{path}", method=method,
-                                         data=None if body is None else json.dumps(body).encode())
-        try:
-            opener = urllib.request.OpenerDirector()
-            opener.add_handler(urllib.request.HTTPHandler())
-            with opener.open(request, timeout=120) as response:
-                status, text = response.status, response.read().decode(errors="replace")
-        except OSError as error:
-            raise Failure(f"{method} {path} on {self.name}: {error}") from None
-        if status not in statuses:
-            raise Failure(f"{method} {path} on {self.name}: status {status}: {text[:300]}")
-        return str(text)
-
     def sessions(self, databases: str = "%") -> int:
         """How many sessions there have been."""
         return int(self.sql(f"select sum(sessions) from pg_stat_database where datname like '{databases}'"))
@@ -174,6 +149,8 @@ class Member(Host):
 
 class Stand(EtcdCluster):
     """The tutorial's cluster, with an etcd of its own. In `with`, its hosts are up, and the first one has data."""
+
+    SETTLE_SECONDS = 180
 
     def __init__(self, options: argparse.Namespace, title: str, program: str = OURS, size: int = 1,
                  dynamic: Settings | None = None, file: Settings | None = None, archives: bool = False) -> None:
@@ -212,17 +189,8 @@ class Stand(EtcdCluster):
         atexit.unregister(self.end)
 
     def configure(self, host: Member) -> None:
-        api, server = f"{host.address}:{host.rest_port}", f"{host.address}:{host.port}"
-        file: Settings = {
-            "scope": "bench", "name": host.name, "etcd3": {"hosts": [f"127.0.0.1:{self.ports[7]}"]},
-            "restapi": {"listen": api, "connect_address": api}, "watchdog": {"mode": "off"},
-            "bootstrap": {"dcs": self.dynamic},
-            "postgresql": {
-                "listen": server, "connect_address": server, "data_dir": str(host.data), "bin_dir": str(self.postgres),
-                "pgpass": str(host.disk / "pgpass"), "basebackup": {"checkpoint": "fast"},
-                "authentication": {"superuser": {"username": "postgres", "password": PASSWORD},
-                                   "replication": {"username": "replicator", "password": PASSWORD}},
-                "parameters": {"unix_socket_directories": str(host.disk), "dynamic_shared_memory_type": "sysv"}}}
+        file = self.member_file(host, "bench") | self.etcd.section()
+        file |= {"watchdog": {"mode": "off"}, "bootstrap": {"dcs": self.dynamic}}
         if self.archives and self.program == OURS:
             file["wal_archive"] = {"directory": str(self.archive)}
         merge(file, self.file)
@@ -246,24 +214,18 @@ class Stand(EtcdCluster):
     def leader(self) -> Member | None:
         if self.program == BARE:
             return next((host for host in self.hosts if host.sql("select pg_is_in_recovery()") == "f"), None)
-        return next((host for host in self.hosts if host.get("/primary")), None)
+        return super().leader()
 
-    def settle(self) -> Member:
-        """Waits until all standbys stream and are in the quorum. Returns the leader."""
-        def whole() -> Member | None:
-            if not (leader := self.leader()):
-                return None
-            state = "quorum" if self.is_synchronous else "async"
-            count = leader.sql(f"select count(*) from pg_stat_replication where sync_state = '{state}' "
-                               "and state = 'streaming'")
-            if self.is_synchronous and any(
-                    row["role"] != "leader" and (row["role"], row["state"]) != ("quorum_standby", "streaming")
-                    for row in json.loads(leader.request("GET", "/cluster"))["members"]):
-                return None
-            return leader if int(count) == len(self.hosts) - 1 else None
-
-        leader: Member = wait(f"{self.title} is whole", whole, 180, every=0.4)
-        return leader
+    def whole(self) -> Member | None:
+        """All standbys stream, and are in the quorum."""
+        leader = self.require_leader()
+        state = "quorum" if self.is_synchronous else "async"
+        count = leader.sql(f"select count(*) from pg_stat_replication where sync_state = '{state}' "
+                           "and state = 'streaming'")
+        if self.is_synchronous and not ((roles := leader.roles()) and all(
+                role[0] == "leader" or role == ("quorum_standby", "streaming") for role in roles.values())):
+            return None
+        return leader if int(count) == len(self.hosts) - 1 else None
 
     def pgbackrest(self, name: str, *settings: str) -> list[str]:
         """The command for a new repository in the archive's directory, with the compression that Matriarch has."""
@@ -284,8 +246,7 @@ class Stand(EtcdCluster):
 
 def create_all(*clusters: Stand) -> list[Member]:
     """Starts these clusters side by side, and returns their leaders."""
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        return list(pool.map(Stand.create, clusters))
+    return machine.on_each(clusters, Stand.create)
 
 
 def hourly(readers: list[Callable[[], float]], meanwhile: Callable[[], object]) -> list[float]:

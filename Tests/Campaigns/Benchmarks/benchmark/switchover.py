@@ -11,10 +11,10 @@ import time
 from collections.abc import Iterator
 
 import judge
-import psycopg2
+from database import Session, connect
 from local_cluster import PASSWORD
 from machine import Failure, wait
-from writer import TIMELINE, Habits, Receipt, Writer
+from writer import Habits, Writer
 
 from .clusters import BARE, OURS, PATRONI, Member, Stand, parameters
 from .table import Row
@@ -22,33 +22,12 @@ from .table import Row
 WRITERS = 16
 
 
-class Session:
-    def __init__(self, host: Member) -> None:
-        self.host = host
-        self.connection = psycopg2.connect(host.conninfo, password=PASSWORD, connect_timeout=5)
-        self.connection.autocommit = True
-        self.cursor = self.connection.cursor()
-
-    def is_standby(self) -> bool:
-        self.cursor.execute("select pg_is_in_recovery()")
-        return bool(self.cursor.fetchone()[0])
-
-    def insert(self, number: int) -> Receipt | None:
-        self.cursor.execute(f"insert into ledger values ({number}) returning {TIMELINE}")
-        # PostgreSQL warns if it has stopped waiting for a synchronous standby.
-        return None if self.connection.notices else Receipt(self.host.name, int(self.cursor.fetchone()[0], 16))
-
-    def close(self) -> None:
-        self.connection.close()
-
-
 class Probe(Writer):
     """Inserts a row every 10 ms while its member is the primary."""
 
-    ERRORS = (psycopg2.Error,)
-
     def __init__(self, host: Member) -> None:
-        super().__init__(lambda: Session(host), Habits(interval=0.01, reconnects_after=0.02, waits_for_promotion=True))
+        super().__init__(lambda: Session(host, "ledger", connect_timeout=5),
+                         Habits(interval=0.01, reconnects_after=0.02, waits_for_promotion=True))
 
 
 @contextlib.contextmanager
@@ -58,9 +37,8 @@ def load(cluster: Stand, leader: Member, sessions: int) -> Iterator[None]:
 
     with contextlib.ExitStack() as stack:
         for _ in range(sessions - WRITERS):
-            idle = psycopg2.connect(host=str(leader.disk), port=leader.port, user="postgres")
+            idle = connect(leader, host=str(leader.disk))
             stack.callback(idle.close)
-            idle.autocommit = True
             idle.cursor().execute("select from pgbench_branches")
         before = transactions()
         # It ends when the server has ended its sessions.
@@ -115,7 +93,9 @@ def median_gap(options: argparse.Namespace, program: str, sessions: int) -> floa
             cluster.first.sql("create table ledger (number bigint)")
             cluster.first.require(cluster.postgres / "pgbench", "-iqs", 1 if options.quick else 10,
                                   f"{cluster.first.conninfo} password={PASSWORD}")
-        recycle_wal(cluster, cluster.create())
+        cluster.create()
+        cluster.recycle_wal(1 if options.quick else 14)
+        os.sync()
         probes = [Probe(host) for host in cluster.hosts]
         for probe in probes:
             stack.callback(probe.stop, 10)
@@ -125,21 +105,6 @@ def median_gap(options: argparse.Namespace, program: str, sessions: int) -> floa
             writes = [write for probe in probes for write in probe.writes]
             judge.require_intact(writes, map(int, cluster.settle().sql("select number from ledger").split()))
         return statistics.median(gaps)
-
-
-def recycle_wal(cluster: Stand, leader: Member) -> None:
-    """A server in use has old segments to reuse. A new one has to create each, even during a shutdown."""
-    for _ in range(1 if cluster.options.quick else 14):
-        leader.sql("select pg_logical_emit_message(true, 'ballast', '')", "select pg_switch_wal()")
-    for _ in range(2):
-        wait("the segments are archived", lambda: not any((leader.data / "pg_wal/archive_status").glob("*.ready")))
-        end = leader.sql("checkpoint", "select pg_current_wal_lsn()")
-        for host in cluster.hosts:
-            if host is not leader:
-                wait("the standby has the checkpoint",
-                     lambda host=host, end=end: host.sql(f"select pg_last_wal_replay_lsn() >= '{end}'") == "t")
-                host.sql("checkpoint")
-    os.sync()
 
 
 def switchover(options: argparse.Namespace) -> Iterator[Row]:

@@ -8,8 +8,8 @@ import statistics
 import time
 from collections.abc import Callable, Iterator
 
-from local_cluster import merge
 from machine import Failure, wait
+from members import merge
 
 from .clusters import OURS, PATRONI, Cost, Member, Stand, create_all, parameters
 from .table import Timing

@@ -9,21 +9,21 @@ import shlex
 import shutil
 import signal
 import subprocess
-import urllib.request
 
 import machine
-from machine import Failure, wait
+import members
+from machine import Failure, shell, wait
+from members import merge
 
-EXAMPLES = machine.AUDIT.parents[3] / "examples/backups"
+EXAMPLES = machine.ROOT / "examples/backups"
 PASSWORD = "audit"
 
 
-def merge(into, other):
-    for key, value in other.items():
-        if isinstance(value, dict):
-            merge(into.setdefault(key, {}), value)
-        else:
-            into[key] = value
+def add_network(name, link, subnet):
+    """Creates a network namespace with the address SUBNET.2, and a link to it from this one, which has SUBNET.1."""
+    shell(f"""ip netns add {name}; ip link add name {link} type veth peer name eth0 netns {name}
+        ip address add {subnet}.1/24 dev {link}; ip link set {link} up
+        ip -n {name} address add {subnet}.2/24 dev eth0; ip -n {name} link set lo up; ip -n {name} link set eth0 up""")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,18 +37,23 @@ class Plan:
     ttl: int
 
 
-class Host:
+class Host(members.Member):
     """`cluster.spaces` is another directory on each host, so that tablespaces have the same path on all of them."""
 
     CALL_SECONDS = 300
 
     def __init__(self, cluster, name, port, rest_port, address="127.0.0.1", network=None):
         """The tests reach the host at `address`. Its programs run in the network namespace `network`, if it has one."""
-        self.cluster, self.name, self.port, self.rest_port, self.address = cluster, name, port, rest_port, address
+        self.cluster, self.disk, self.file = cluster, cluster.work / name, cluster.work / f"{name}.yml"
+        super().__init__(name, address, port, rest_port, self.disk / "data", password=PASSWORD)
         self.network = [f"--net=/run/netns/{network}"] if network else []
-        self.disk, self.file = cluster.work / self.name, cluster.work / f"{self.name}.yml"
-        self.conninfo = f"host={address} port={self.port} user=postgres"
         self.init = self.agent = None
+
+    def program(self, name):
+        return self.cluster.postgres / name
+
+    def namespace(self):
+        return f"/proc/{self.init.pid}/ns/pid_for_children"
 
     def boot(self):
         for location in ["", *self.cluster.locations]:
@@ -63,6 +68,10 @@ class Host:
         if not self.init.stdout.readline():
             raise Failure(f"the namespaces of {self.name} could not be created")
 
+    def power_on(self):
+        self.boot()
+        self.start()
+
     def cut_power(self):
         if self.init:
             self.init.communicate()
@@ -72,7 +81,7 @@ class Host:
 
     def inside(self, *command):
         spaces = f"/proc/{self.init.pid}/ns"
-        return ["nsenter", f"--mount={spaces}/mnt", f"--ipc={spaces}/ipc", f"--pid={spaces}/pid_for_children",
+        return ["nsenter", f"--mount={spaces}/mnt", f"--ipc={spaces}/ipc", f"--pid={self.namespace()}",
                 *self.network, *self.cluster.account.prefix, "env", "-i", "-C", str(self.cluster.work),
                 "PATH=/usr/bin:/bin", f"HOME={self.disk}", *self.cluster.environment(self), *map(str, command)]
 
@@ -96,51 +105,45 @@ class Host:
             raise Failure(f"{self.name}: {shlex.join(map(str, command))}: status {status}: {output.strip()[-800:]}")
         return output or True
 
+    def matriarch(self, *words):
+        """The status and the output of an operator's command."""
+        return self.call(self.cluster.plan.programs / "matriarch", *words, "-c", self.file)
+
     def operate(self, *words):
-        """Runs an operator's command, which must succeed."""
         return self.require(self.cluster.plan.programs / "matriarch", *words, "-c", self.file)
 
+    def command(self):
+        return [self.cluster.plan.programs / "matriarch", "run", self.file]
+
     def start(self):
-        self.agent = self.launch(self.cluster.logs / f"{self.name}-agent.log", "run", self.file)
+        self.agent = self.spawn(self.cluster.logs / f"{self.name}-agent.log", *self.command())
+
+    def agent_pid(self):
+        """The agent is the only child of nsenter."""
+        return int(pathlib.Path(f"/proc/{self.agent.pid}/task/{self.agent.pid}/children").read_text())
 
     def signal_agent(self, number):
-        # The agent is the only child of nsenter.
-        children = pathlib.Path(f"/proc/{self.agent.pid}/task/{self.agent.pid}/children")
-        os.kill(int(children.read_text()), number)
+        os.kill(self.agent_pid(), number)
+
+    def await_end(self, seconds=90):
+        wait(f"the agent of {self.name} ends", lambda: self.agent.poll() is not None, seconds)
 
     def stop(self):
         self.signal_agent(signal.SIGTERM)
-        wait(f"the agent of {self.name} ends", lambda: self.agent.poll() is not None)
-
-    def psql(self, database="postgres"):
-        return [self.cluster.postgres / "psql", "-XqAtw",
-                f"{self.conninfo} password={PASSWORD} connect_timeout=10 dbname={database}"]
-
-    def sql(self, *statements, database="postgres"):
-        status, output = machine.run([*self.psql(database), "-v", "ON_ERROR_STOP=1",
-                                      *(f"--command={statement}" for statement in statements)])
-        if status:
-            raise Failure(f"{self.name}, database {database}: {output.strip()}")
-        return output.strip()
-
-    def get(self, path, parse=json.loads):
-        """The REST API's document, if its status is 200."""
-        try:
-            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            with opener.open(f"http://{self.address}:{self.rest_port}{path}", timeout=5) as answer:
-                return parse(answer.read())
-        except (OSError, ValueError):
-            return None
+        self.await_end()
 
 
-class Cluster:
+class Cluster(members.Cluster):
+    # What the audit says if it has left out a check that must apply.
+    UNAUDITED = ("omitted", "not apply")
+
     def __init__(self, plan, account, parent, size=3):
         self.plan, self.account, self.postgres = plan, account, plan.postgres
         self.work, self.ports = account.workplace(parent), machine.Ports()
         self.logs, self.spaces, self.archive, self.backups = (
             account.directory(self.work / name) for name in ("logs", "spaces", "archive", "backups"))
         self.locations = []
-        self.hosts = [Host(self, f"pg{n}", self.ports[n], self.ports[3 + n]) for n in range(1, size + 1)]
+        super().__init__([Host(self, f"pg{n}", self.ports[n], self.ports[3 + n]) for n in range(1, size + 1)])
         self.delayed = self.hosts[2] if plan.is_unusual else None
         self.candidates = [host for host in self.hosts if host is not self.delayed]
 
@@ -148,17 +151,27 @@ class Cluster:
         with (self.logs / "campaign.log").open("a") as log:
             print(datetime.datetime.now().time().isoformat("milliseconds"), text, file=log)
 
+    def member_file(self, host, scope):
+        """What the configuration files of all campaigns have in common."""
+        def addresses(port):
+            listen = "0.0.0.0" if host.network else host.address
+            return {"listen": f"{listen}:{port}", "connect_address": f"{host.address}:{port}"}
+
+        return {
+            "scope": scope, "name": host.name, "restapi": addresses(host.rest_port),
+            "postgresql": addresses(host.port) | {
+                "data_dir": str(host.data), "bin_dir": str(self.postgres), "pgpass": str(host.disk / "pgpass"),
+                "authentication": {"superuser": {"username": "postgres", "password": PASSWORD},
+                                   "replication": {"username": "replicator", "password": PASSWORD}},
+                "basebackup": [{"checkpoint": "fast"}],
+                "parameters": {"unix_socket_directories": str(host.disk), "dynamic_shared_memory_type": "sysv"}}}
+
     def configure(self, host, delay="0"):
         plan, wal = self.plan, {"waldir": str(host.disk / "wal")}
         version = int(machine.run([self.postgres / "pg_ctl", "--version"])[1].split()[2][:2])
         unusual = [{"wal-segsize": "64"}, wal, *(["no-data-checksums"] if version >= 18 else [])]
-        parameters = {"unix_socket_directories": str(host.disk), "shared_buffers": "16MB",
-                      "dynamic_shared_memory_type": "sysv", "wal_init_zero": "off", "wal_recycle": "off"}
-        recovery = {"recovery_min_apply_delay": delay} if host is self.delayed else {}
-        address = f"127.0.0.1:{host.rest_port}"
-        file = {
-            "scope": "audit", "name": host.name, "embedded": {"path": str(self.work / "store.db")},
-            "restapi": {"listen": address, "connect_address": address},
+        file = merge(self.member_file(host, "audit"), {
+            "embedded": {"path": str(self.work / "store.db")},
             "bootstrap": {
                 "dcs": {"ttl": plan.ttl, "loop_wait": 1, "retry_timeout": 3, "synchronous_mode": "quorum",
                         "postgresql": {"use_pg_rewind": True, "parameters": {"max_prepared_transactions": 10}}},
@@ -166,13 +179,11 @@ class Cluster:
                            *(unusual if plan.is_unusual else ["data-checksums"])],
                 "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 scram-sha-256",
                            "host replication all 127.0.0.1/32 scram-sha-256"]},
-            "postgresql": {
-                "listen": f"127.0.0.1:{host.port}", "connect_address": f"127.0.0.1:{host.port}",
-                "data_dir": str(host.disk / "data"), "bin_dir": str(self.postgres), "pgpass": str(host.disk / "pgpass"),
-                "authentication": {"superuser": {"username": "postgres", "password": PASSWORD},
-                                   "replication": {"username": "replicator", "password": PASSWORD}},
-                "basebackup": [{"checkpoint": "fast"}, *([wal] if plan.is_unusual else [])],
-                "parameters": parameters, "recovery_conf": recovery}}
+            "postgresql": {"parameters": {"shared_buffers": "16MB", "wal_init_zero": "off", "wal_recycle": "off"},
+                           "recovery_conf": {"recovery_min_apply_delay": delay} if host is self.delayed else {}}})
+        parameters, recovery = file["postgresql"]["parameters"], file["postgresql"]["recovery_conf"]
+        if plan.is_unusual:
+            file["postgresql"]["basebackup"].append(wal)
         if host is self.delayed:
             file["tags"] = {"nofailover": True, "nosync": True, "noloadbalance": True}
         if plan.is_plain:
@@ -211,21 +222,18 @@ class Cluster:
     def leader(self):
         return next((host for host in self.hosts if host.init and host.get("/primary")), None)
 
-    def settle(self):
-        """Waits until one member leads, and the others stream its timeline. Returns the leader."""
-        def whole():
-            if not (leader := self.leader()):
-                raise Failure("there is no leader")
-            rows = (leader.get("/cluster") or {}).get("members", [])
-            streaming = [row for row in rows if row.get("state") == "streaming"]
-            synchronous = [row for row in streaming if row.get("role") == "quorum_standby"]
-            if len(streaming) < 2 or len(synchronous) < len(self.candidates) - 1 or leader.sql(
-                    "select count(*) from pg_stat_replication "
-                    "where state = 'streaming' and application_name <> 'barman_receive_wal'") != "2":
-                raise Failure(", ".join(f"{row.get('name')} {row.get('role')} {row.get('state')}" for row in rows))
-            return leader
+    def operate(self, *words):
+        return next(host for host in self.hosts if host.init).operate(*words)
 
-        return wait("one member leads and two stream", whole, 120, every=0.3)
+    def whole(self):
+        """One member leads, and two stream its timeline."""
+        roles = (leader := self.require_leader()).roles()
+        streaming = [role for role, state in roles.values() if state == "streaming"]
+        if len(streaming) < 2 or streaming.count("quorum_standby") < len(self.candidates) - 1 or leader.sql(
+                "select count(*) from pg_stat_replication "
+                "where state = 'streaming' and application_name <> 'barman_receive_wal'") != "2":
+            raise Failure(f"the members are {roles}")
+        return leader
 
     def set_delay(self, delay):
         if not (host := self.delayed):
@@ -249,7 +257,7 @@ class Cluster:
             leader.operate("backup", "create")
             return
         place = self.backups / str(len(os.listdir(self.backups)))
-        links = [link for link in (leader.disk / "data/pg_tblspc").iterdir() if link.is_symlink()]
+        links = [link for link in (leader.data / "pg_tblspc").iterdir() if link.is_symlink()]
         leader.require(self.postgres / "pg_basebackup", "-d", f"{leader.conninfo} password={PASSWORD}", "-c", "fast",
                        "-D", place / "data", *(f"-T{link.readlink()}={place / link.name}" for link in links))
 
@@ -263,7 +271,7 @@ class Cluster:
     def audit(self, *options):
         self.set_delay("0")
         status, output = self.settle().call(*self.audit_command(), *options)
-        if status or "omitted" in output or "not apply" in output:
+        if status or any(words in output for words in self.UNAUDITED):
             raise Failure(output.strip())
 
     def keep_logs(self, directory):
@@ -272,6 +280,11 @@ class Cluster:
             shutil.copy(host.file, directory)
             for file in host.disk.glob("data.*/*.log"):
                 shutil.copy(file, directory / f"{host.name}-{file.name}")
+
+    def keep_failure(self, options, title):
+        """Saves the logs of a failure, and returns the lines that say where they are."""
+        self.keep_logs(logs := options.logs / f"{title}-{self.work.suffix[1:]}")
+        return f"Logs: {logs}" + f"\nData: {self.work}" * options.keep
 
     def end(self, keeps=False):
         for host in self.hosts:

@@ -1,8 +1,8 @@
 """One server of etcd or Consul, on any host. ensemble.py has ZooKeeper."""
 
 import json
-import urllib.request
 
+import network
 from hosts import wait
 
 PORTS = {"etcd": 2379, "consul": 8500}
@@ -24,13 +24,8 @@ def section(kind, host):
 
 def call(kind, host, path, body=None, method=None):
     """The text of the server's answer; None after an error."""
-    request = urllib.request.Request(f"http://{address(kind, host)}{path}", body and json.dumps(body).encode(),
-                                     method=method)
-    try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10) as answer:
-            return answer.read().decode()
-    except OSError:
-        return None
+    status, text = network.ask(method or ("POST" if body else "GET"), f"http://{address(kind, host)}{path}", body, 10)
+    return text if status == 200 else None
 
 
 def start(kind, host):

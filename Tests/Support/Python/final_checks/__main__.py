@@ -11,31 +11,32 @@ import sys
 
 import machine
 from machine import Failure
+from members import Cluster, Member
 
 from . import bounded, in_time, normal
-from .access import Member, Site, processes_where
 
 
-def output_of(*command):
-    status, output = machine.run(command)
-    if status:
-        raise Failure(output.strip())
-    return output.rstrip()
+class Described(Member):
+    """Its processes are those that work below its directory. PGPASSWORD has the password."""
 
+    def __init__(self, entry, plan):
+        super().__init__(entry["name"], entry["address"], entry["port"], entry["rest_port"],
+                         pathlib.Path(entry["data"]))
+        self.entry, self.plan, self.state = entry, plan, pathlib.Path(entry["state"])
 
-def member(entry, psql):
-    home = pathlib.Path(entry["directory"]).resolve()
-    conninfo = f"host={entry['address']} port={entry['port']} user=postgres dbname=postgres connect_timeout=10"
-    return Member(
-        entry["name"], entry["address"], entry["port"], entry["rest_port"], pathlib.Path(entry["data"]),
-        pathlib.Path(entry["state"]),
-        lambda *statements: output_of(psql, "-XqAtw", "-vON_ERROR_STOP=1", conninfo, *(f"-c{s}" for s in statements)),
-        lambda: processes_where(lambda process: (process / "cwd").readlink().is_relative_to(home)))
+    def program(self, name):
+        return pathlib.Path(self.plan["psql"]).with_name(name)
+
+    def pids(self, title="", owner=None):
+        home = pathlib.Path(self.entry["directory"]).resolve()
+        return machine.pids_where(lambda process: (process / "cwd").readlink().is_relative_to(home))
+
+    def operate(self, *words):
+        return machine.output([*self.plan["matriarch"], *words, "-c", self.entry["file"]])
 
 
 def perform(step, plan):
-    site = Site([member(entry, plan["psql"]) for entry in plan["members"]],
-                lambda *words: output_of(*plan["matriarch"], *words, "-c", plan["members"][0]["file"]))
+    site = Cluster([Described(entry, plan) for entry in plan["members"]])
     notes = pathlib.Path(plan["notes"])
     notes.mkdir(exist_ok=True)
     match step:

@@ -12,7 +12,7 @@ import re
 
 from machine import Failure, wait
 
-from .access import require_none
+from .access import document, require_none
 from .intended import EXCEPTIONS
 
 CLUSTER = "the cluster"
@@ -53,8 +53,8 @@ def member_facts(member):
         yield f"file data_dir{path.name.removeprefix(member.data.name)}", "present"
     # PostgreSQL has a process for each client.
     yield from ((f"process {name}", "running") for name in member.programs().values() if name != "postgres")
-    yield from ((f"GET {path}", "200") for path in ("/primary", "/replica", "/health") if member.get(path))
-    yield from flattened("status", member.get("/patroni") or {})
+    yield from ((f"GET {path}", "200") for path in ("/primary", "/replica", "/health") if document(member, path))
+    yield from flattened("status", document(member, "/patroni") or {})
 
 
 def cluster_facts(site):
@@ -88,8 +88,8 @@ def with_roles(facts, members, leader, own=None):
 def describe(site):
     if not (leader := site.leader()):
         raise Failure("there is no leader")
-    facts = {member.name: with_roles(member_facts(member), site.members, leader, member) for member in site.members}
-    return {"leader": leader.name, "facts": facts | {CLUSTER: with_roles(cluster_facts(site), site.members, leader)}}
+    facts = {member.name: with_roles(member_facts(member), site.hosts, leader, member) for member in site.hosts}
+    return {"leader": leader.name, "facts": facts | {CLUSTER: with_roles(cluster_facts(site), site.hosts, leader)}}
 
 
 def is_intended(fact):
@@ -129,13 +129,13 @@ def expire_former_members(site):
     """The slot of a member's former name stays for member_slots_ttl. This shortens that, instead of waiting."""
     def former():
         retained = json.loads(site.keys()["status"]).get("retain_slots", [])
-        return set(retained) - {member.name for member in site.members}
+        return set(retained) - {member.name for member in site.hosts}
 
     if names := former():
         setting = json.loads(site.keys()["config"]).get("member_slots_ttl")
         site.operate("edit-config", "--force", "--set", "member_slots_ttl=1")
         wait(f"the slots {names} expire", lambda: not former() and not any(
-            row["slot_name"] in names for member in site.members for row in member.rows("table pg_replication_slots")),
+            row["slot_name"] in names for member in site.hosts for row in member.rows("table pg_replication_slots")),
             every=1)
         site.operate("edit-config", "--force", "--set", f"member_slots_ttl={json.dumps(setting)}")
 

@@ -2,7 +2,7 @@
 # What the campaigns on local_cluster.py have in common. The script that sources this file has set ROOT.
 # shellcheck source=../../setup.sh
 source "$ROOT/Tests/setup.sh"
-export PYTHONPATH=$ROOT/Tests/Campaigns/Audit:$ROOT/Tests/Support/Profile:$ROOT/Tests/Support/Python
+export PYTHONPATH=$ROOT/Tests/Support/Profile:$ROOT/Tests/Support/Python
 
 # begin_campaign SCRIPT [OPTION...]: answers --help, or installs what every campaign needs.
 begin_campaign() {

@@ -63,12 +63,8 @@ class LedgerSession(Session):
 
 def writer_on_leader(cluster, pause, statement=INSERT):
     """Commits on whichever member leads."""
-    def connect():
-        if not (leader := cluster.leader()):
-            raise Failure("there is no leader")
-        return LedgerSession(leader, statement, seconds=120)
-
-    return Writer(connect, Habits(reconnects_after=pause, connects_for_each_write=True))
+    return Writer(lambda: LedgerSession(cluster.require_leader(), statement, seconds=120),
+                  Habits(reconnects_after=pause, connects_for_each_write=True))
 
 
 def ledger_numbers(host):

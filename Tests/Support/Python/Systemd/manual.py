@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 
 import yaml
-from hosts import ROOT, Failure
+from machine import ROOT, Failure
 
 
 def page(name):

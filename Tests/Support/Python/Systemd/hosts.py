@@ -1,6 +1,5 @@
 """The hosts of hosts.sh: commands, files, power, network and disks."""
 
-import concurrent.futures
 import contextlib
 import errno
 import os
@@ -8,14 +7,19 @@ import pathlib
 import shlex
 import subprocess
 
+import machine
+import manual
 import waiting
+from database import sql
+from machine import on_each
+from members import Member
 from waiting import Failure
 
 HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parents[2]
 WORK = pathlib.Path(os.environ["MATRIARCH_HOSTS"])
 SHARE = WORK / "share"
 LOGS = WORK / "logs"
+FILE = "/etc/matriarch/matriarch.yml"
 
 
 def wait(what, condition, seconds=60, every=0.1):
@@ -23,19 +27,29 @@ def wait(what, condition, seconds=60, every=0.1):
     return waiting.wait(what, condition, seconds, every)
 
 
-def on_each(items, work):
-    """Does the work for all items at the same time, and returns the results."""
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        return list(pool.map(work, items))
+class Host(Member):
+    REST_SECONDS = 2
 
-
-class Host:
     def __init__(self, number):
-        self.number = number
-        self.name = f"pg{number}"
-        self.address = f"10.0.0.{number}"
-        self.store_address = f"10.0.0.1{number}"
-        self.disk = WORK / f"h{number}/disk"
+        self.number, self.store_address, self.disk = number, f"10.0.0.1{number}", WORK / f"h{number}/disk"
+        # Only a host with a disk of its own has its data there.
+        super().__init__(f"pg{number}", f"10.0.0.{number}", data=self.disk / pathlib.Path(manual.DATA).name,
+                         password=manual.PASSWORD, dbname="app", application_name="test", connect_timeout=2,
+                         keepalives_idle=2, keepalives_interval=1, tcp_user_timeout=5000)
+
+    def namespace(self):
+        return f"/proc/{self.init()}/ns/pid"
+
+    def operate(self, *words):
+        return self.as_postgres(f"matriarch {' '.join(words)} -c {FILE}")
+
+    def sql(self, *statements, database="postgres"):
+        """This machine may have no psql. Only the first value of the last statement is returned."""
+        rows = sql(self, "set statement_timeout = '120s'", *statements, database=database)
+        return rows[0][0] if rows else ""
+
+    def ask(self, path, body=None, method=None, seconds=None, login=manual.OPERATOR):
+        return super().ask(path, body, method, seconds, login)
 
     def _command(self, verb, *arguments):
         return ["bash", HERE / "hosts.sh", WORK, verb, str(self.number), *arguments]
@@ -43,10 +57,8 @@ class Host:
     def _control(self, verb, *arguments, text="", seconds=120):
         command = self._command(verb, *arguments)
         try:
-            return subprocess.run(
-                command, input=text, text=True, errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                timeout=seconds, check=False)
-        except subprocess.TimeoutExpired:
+            return machine.complete(command, seconds, input=text)
+        except Failure:
             return subprocess.CompletedProcess(command, 124, f"no end within {seconds} s")
 
     def _require(self, verb, *arguments, name=None, **options):
@@ -75,7 +87,7 @@ class Host:
         """Copies client.py and the modules that it imports."""
         self.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755")
         for name in ("writer.py", "waiting.py"):
-            self.write(f"/usr/local/bin/{name}", (ROOT / "Tests/Support/Python" / name).read_text())
+            self.write(f"/usr/local/bin/{name}", (HERE.parent / name).read_text())
 
     def start_job(self, name, *command):
         """Runs a program of the user postgres in the background, until `stop_job`."""

@@ -4,7 +4,7 @@ import contextlib
 import time
 
 import manual
-from cluster import others, request
+from cluster import others
 from database import connect, sql, value
 from hosts import APPLICATION, MEMBERS, wait
 from ledger import Ledger
@@ -88,13 +88,13 @@ def is_subscriber_ahead(leader):
 
 
 def is_slot_copied(cluster):
-    return all(cluster.has_slot(host, SLOT) and "unproven_slots" not in request(host, "/patroni")[1]
+    return all(cluster.has_slot(host, SLOT) and "unproven_slots" not in host.ask("/patroni")[1]
                for host in MEMBERS)
 
 
 def wait_for_copies_of_slot(cluster):
     """Until a copy is complete, the manual does not promise that the slot survives a failover."""
-    leader = cluster.wait_until_whole()
+    leader = cluster.settle()
 
     def are_complete():
         # A copy advances with records of the running transactions, which a checkpoint writes.

@@ -12,9 +12,9 @@ import shutil
 import machine
 from machine import Failure, wait
 
-from .access import require_none, write_segment
+from .access import document, require_none, write_segment
 
-MESSAGES = machine.AUDIT.parents[3] / "docs/reference/messages.md"
+MESSAGES = machine.ROOT / "docs/reference/messages.md"
 BEFORE, BETWEEN, AFTER, LAST = "before", "between", "after", "last"
 
 
@@ -48,16 +48,16 @@ def complaints(outcome, written):
 
 
 def observe(site):
-    leaders = [member.name for member in site.members if member.get("/primary")]
+    leaders = [member.name for member in site.hosts if document(member, "/primary")]
     return Outcome(leaders, {
         member.name: [row["what"] for row in member.rows("select what from public.in_time order by number")]
-        if member.name in leaders or member.get("/replica") else None for member in site.members})
+        if member.name in leaders or document(member, "/replica") else None for member in site.hosts})
 
 
 def reasons(site):
     rows = (line.split("|") for line in MESSAGES.read_text().splitlines() if line.startswith("| `"))
     with_remedy = {code for row in rows if row[-2].strip() for code in re.findall(r"`(.+?)`", row[1])}
-    latest = (one for member in site.members for one in (member.get("/decisions") or {}).get("decisions", [])[-5:])
+    latest = (one for host in site.hosts for one in (document(host, "/decisions") or {}).get("decisions", [])[-5:])
     return sorted({one["rule"] for one in latest} & with_remedy)
 
 
@@ -82,18 +82,13 @@ def wait_for_agreement(site, written, seconds):
     return wait("all members serve the same rows", agreed, seconds, every=1)
 
 
-def wait_for_archive(site):
-    wait("the WAL is archived", lambda: not site.wait_for_leader().rows(
-        "select name from pg_ls_archive_statusdir() where name ~ 'ready$'"), 120, every=0.5)
-
-
 def prepare(site):
     """With an unlogged table, a primary that was stopped cleanly has a reason to continue its timeline."""
     site.wait_for_leader().sql("create table public.in_time (what text primary key, number serial)",
                                "create unlogged table public.in_time_unlogged as select 1 as number")
     insert(site, BEFORE)
     wait_for_agreement(site, [BEFORE], 120)
-    wait_for_archive(site)
+    site.wait_for_archive()
 
 
 def go_on(site):
@@ -103,7 +98,7 @@ def go_on(site):
     for _ in range(3):
         on_leader(site, write_segment)
     wait_for_agreement(site, [BEFORE, BETWEEN], 120)
-    wait_for_archive(site)
+    site.wait_for_archive()
     return position(site.wait_for_leader())
 
 
@@ -148,6 +143,4 @@ def copy(source, target):
             shutil.rmtree(path)
         else:
             path.unlink()
-    status, output = machine.run(["cp", "-aT", "--sparse=always", source, target], seconds=900)
-    if status:
-        raise Failure(output)
+    machine.output(["cp", "-aT", "--sparse=always", source, target], seconds=900)

@@ -1,38 +1,27 @@
-"""The cluster of the campaigns `bounded`, `normal` and `reverts`, with 1 MB segments and a store that can go down."""
+"""A cluster of local_cluster.py with 1 MB segments and a store that can go down, and a campaign of cases on it."""
 
-import fnmatch
 import json
 import signal
-import subprocess
-import sys
 import time
-import urllib.request
 
 import machine
-import waiting
-from campaign import parse_with_common_options
-from final_checks.access import Member, Site, processes_in
-from local_cluster import Cluster, Plan, merge
+from command_line import parse_with_common_options, select
+from local_cluster import Cluster, Plan
 from machine import Failure, wait
+from members import merge
+from store_servers import Etcd
 
 
 class EtcdCluster(Cluster):
     def __init__(self, options, is_plain=True):
         super().__init__(Plan(options.bin, options.pg_bin, False, is_plain, options.ttl),
                          machine.Account(options.account), options.dir)
-        self.options, self.etcd, self.store = options, None, self.account.directory(self.work / "store")
-        self.site = Site([self.member(host) for host in self.hosts],
-                         lambda *words: next(host for host in self.hosts if host.init).operate(*words))
-
-    def member(self, host):
-        return Member(host.name, host.address, host.port, host.rest_port, host.disk / "data",
-                      host.disk / "data.matriarch", host.sql,
-                      lambda: processes_in(f"/proc/{host.init.pid}/ns/pid_for_children", self.account.ids[0]))
+        self.options, self.etcd = options, Etcd(self, "etcd", ports=(self.ports[7], self.ports[8]))
 
     def adjust(self, _host, file):
         del file["embedded"]
         file["bootstrap"]["initdb"].append({"wal-segsize": "1"})
-        merge(file, {"etcd3": {"hosts": [f"127.0.0.1:{self.ports[7]}"]}, "bootstrap": {"dcs": {"failsafe_mode": True}}})
+        merge(file, self.etcd.section() | {"bootstrap": {"dcs": {"failsafe_mode": True}}})
         if self.plan.is_plain:
             # It leaves no torn file, and accepts a file that the archive has already.
             path, draft = f"{self.archive}/%f", f"{self.archive}/{file['name']}.new"
@@ -40,27 +29,20 @@ class EtcdCluster(Cluster):
                 f"if test -f {path}; then cmp %p {path}; else cp %p {draft} && mv {draft} {path}; fi")
 
     def start_store(self):
-        url, peer = (f"http://127.0.0.1:{self.ports[number]}" for number in (7, 8))
-        with (self.logs / "etcd.log").open("a") as log:
-            self.etcd = subprocess.Popen(
-                ["etcd", "--data-dir", self.store, "--listen-client-urls", url, "--advertise-client-urls", url,
-                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster",
-                 f"default={peer}"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        waiting.wait("etcd serves", lambda: opener.open(f"{url}/health", timeout=5).read(), 90, tolerates=OSError)
+        self.etcd.power_on()
+        self.etcd.await_service()
 
-    def stop_store(self, number=signal.SIGKILL):
-        if self.etcd:
-            self.etcd.send_signal(number)
-            self.etcd.wait(60)
-        self.etcd = None
+    def stop_store(self, is_clean=False):
+        if is_clean:
+            self.etcd.stop()
+        self.etcd.cut_power()
 
     def create(self):
         self.start_store()
         return super().create()
 
     def change(self, setting, value):
-        self.site.operate("edit-config", "--force", "--set", f"{setting}={json.dumps(value)}")
+        self.operate("edit-config", "--force", "--set", f"{setting}={json.dumps(value)}")
 
     def replace_agent(self, host):
         """As a service manager does after a crash. PostgreSQL goes on."""
@@ -90,10 +72,7 @@ def parse(parser, names):
                         help=f"may be repeated, and have *: {', '.join(names)}")
     parser.add_argument("--ttl", type=int, default=20, metavar="SECONDS", help="default: 20")
     options = parse_with_common_options(parser)
-    patterns = options.only or ["*"]
-    if unknown := [pattern for pattern in patterns if not fnmatch.filter(names, pattern)]:
-        parser.error(f"nothing matches --only {unknown[0]}")
-    options.only = [name for name in names if any(fnmatch.fnmatch(name, pattern) for pattern in patterns)]
+    options.only = select(names, options.only)
     return options
 
 
@@ -102,8 +81,6 @@ def run_cases(kind, options):
 
     After a failure, the next case gets a new cluster.
     """
-    sys.stdout.reconfigure(line_buffering=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     cluster, failed = None, 0
     try:
         for name in options.only:
@@ -116,8 +93,7 @@ def run_cases(kind, options):
                 result = cluster.run(name)
                 print(f"ok: {name} ({time.monotonic() - began:.0f} s): {result}")
             except Failure as failure:
-                cluster.keep_logs(logs := options.logs / f"{name}-{cluster.work.suffix[1:]}")
-                print(f"FAILED: {name}: {failure}\nLogs: {logs}" + f"\nData: {cluster.work}" * options.keep)
+                print(f"FAILED: {name}: {failure}\n{cluster.keep_failure(options, name)}")
                 cluster.end(options.keep)
                 cluster, failed = None, failed + 1
     finally:

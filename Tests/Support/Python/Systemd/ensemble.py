@@ -2,11 +2,11 @@
 
 import contextlib
 import re
-import socket
 
 import manual
 from hosts import MEMBERS, wait
 from kazoo.client import KazooClient
+from network import zookeeper_status
 
 # Three servers share a small machine with everything else.
 JAVA = "-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
@@ -26,13 +26,7 @@ def install(host):
 
 def statistic(host, name):
     """A value of the command `srvr`; None if the server does not serve."""
-    try:
-        with socket.create_connection((host.store_address, 2181), timeout=1) as connection:
-            connection.sendall(b"srvr")
-            found = re.search(rf"{name}: (\w+)", connection.makefile().read())
-    except OSError:
-        return None
-    return found and found[1]
+    return zookeeper_status(host.store_address, 2181, 1).get(name)
 
 
 def mode(host):

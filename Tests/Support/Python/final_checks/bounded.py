@@ -5,6 +5,7 @@ import contextlib
 import fnmatch
 import json
 import os
+import pathlib
 import re
 import time
 
@@ -115,7 +116,8 @@ def key_complaints(keys, members):
 
 def agent_usage(member):
     """The resident bytes and the descriptors of a member's agent; None if it has none."""
-    for process, program in member.programs().items():
+    for pid, program in member.programs().items():
+        process = pathlib.Path(f"/proc/{pid}")
         with contextlib.suppress(OSError):
             if program == "matriarch" and b"\0run\0" in (process / "cmdline").read_bytes():
                 pages = int((process / "statm").read_text().split()[1])
@@ -136,14 +138,14 @@ class Watch:
 
     def look(self, absent=(), has_store=True, uses_rewind=True):
         """Returns what is beyond its bound. `absent` names the members that are down."""
-        members = [member for member in self.site.members if member.name not in absent]
+        members = [member for member in self.site.hosts if member.name not in absent]
         complaints = self.look_at_wal(members, uses_rewind, has_store)
         for member in members:
             complaints += self.look_at_host(member)
         if has_store:
             keys = self.site.keys()
             self.note("keys {:.0f} bytes", sum(len(text or "") for text in keys.values()))
-            complaints += key_complaints(keys, len(self.site.members))
+            complaints += key_complaints(keys, len(self.site.hosts))
         return complaints
 
     def look_at_wal(self, members, uses_rewind, has_store=True):
@@ -194,17 +196,17 @@ def check_after_checkpoints(site):
     """First writes more WAL than the bound for the smallest max_wal_size, so that a slot that has stopped shows."""
     leader = site.wait_for_leader()
     segment = leader.rows(SERVER)[0]["segment"]
-    for member in site.members:
+    for member in site.hosts:
         member.sql(f"alter system set max_wal_size = '{2 * segment // MB}MB'", "select pg_reload_conf()")
     try:
         for _ in range(2 * REWIND_FACTOR + 4 * STEP // segment):
             write_segment(leader, "checkpoint")
         end = leader.sql("select pg_current_wal_flush_lsn()::text")
-        for member in site.members:
+        for member in site.hosts:
             wait(f"{member.name} has replayed the checkpoints", lambda member=member: member is leader or member.rows(
                 f"select 1 where pg_last_wal_replay_lsn() >= '{end}'"))
             member.sql("checkpoint")
         return check(site)
     finally:
-        for member in site.members:
+        for member in site.hosts:
             member.sql("alter system reset max_wal_size", "select pg_reload_conf()")

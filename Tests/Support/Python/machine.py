@@ -1,18 +1,22 @@
-"""What the campaign and the self-test need from this machine: an account, ports, and waiting."""
+"""What all campaigns need from this machine: commands, processes, an account and ports."""
 
+import concurrent.futures
+import contextlib
 import os
 import pathlib
 import pwd
 import random
+import shlex
 import shutil
 import socket
 import subprocess
 import tempfile
 
 import waiting
-from waiting import Failure
+from waiting import Failure, require
 
-AUDIT = pathlib.Path(__file__).resolve().with_name("audit.py")
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+AUDIT = ROOT / "Tests/Campaigns/Audit/audit.py"
 # A Python in somebody's home directory is of no use to the account.
 PYTHON = "/usr/bin/python3"
 
@@ -74,15 +78,56 @@ class Ports:
         return self.first + number
 
 
-def run(command, seconds=120, **options):
-    """The exit status and the output of a command."""
+def complete(command, seconds, **options):
+    """Fails only if the command does not end in time. By default, it gets no input, and its errors count as output."""
+    defaults = {"stderr": subprocess.STDOUT} | ({} if "input" in options else {"stdin": subprocess.DEVNULL})
     try:
-        result = subprocess.run(
-            list(map(str, command)), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            text=True, errors="replace", timeout=seconds, check=False, **options)
+        return subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, text=True, errors="replace",
+                              timeout=seconds, check=False, **defaults | options)
     except subprocess.TimeoutExpired as error:
         raise Failure(f"{error} {(error.output or b'').decode(errors='replace')[-600:]}") from None
-    return result.returncode, result.stdout
+
+
+def run(command, seconds=120, **options):
+    """The exit status and the output of a command."""
+    end = complete(command, seconds, **options)
+    return end.returncode, end.stdout
+
+
+def output(command, seconds=120, **options):
+    """The output of a command that must succeed."""
+    end = complete(command, seconds, **options)
+    require(not end.returncode, f"{shlex.join(end.args)}: status {end.returncode}: {end.stdout}{end.stderr or ''}")
+    return end.stdout
+
+
+def shell(script):
+    output(["bash", "-ec", script])
+
+
+def on_each(items, work):
+    """Does the work for all items at the same time, and returns the results."""
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return list(pool.map(work, items))
+
+
+def pids_where(condition):
+    """The IDs of the processes whose directories in /proc meet the condition, in order."""
+    found = []
+    for process in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if condition(process):
+                found.append(int(process.name))
+    return sorted(found)
+
+
+def pids_in(namespace, title="", owner=None):
+    """Those of a process namespace, which is given as a link in /proc. `title` is a part of their command lines."""
+    name = os.readlink(namespace)
+    return pids_where(lambda process: (
+        os.readlink(process / "ns/pid") == name
+        and (not title or title in (process / "cmdline").read_text().replace("\0", " "))
+        and (owner is None or f"\nUid:\t{owner}\t" in (process / "status").read_text())))
 
 
 def remove(path):

@@ -1,22 +1,21 @@
 """The cluster of docs/tutorial/first-cluster.md, and the ways in which a test may depart from it."""
 
-import base64
 import dataclasses
 import datetime
-import http.client
 import json
 import re
 
 import ensemble
 import manual
+import members
 import playbook
 import stores
 import stranger
 import yaml
 from database import sql, value
-from hosts import APPLICATION, MEMBERS, Failure, on_each, wait
+from hosts import APPLICATION, FILE, MEMBERS, Failure, on_each, wait
+from members import merge
 
-FILE = "/etc/matriarch/matriarch.yml"
 ENSEMBLE = stranger.Store("zookeeper", [host.store_address for host in MEMBERS], 2181)
 
 
@@ -33,32 +32,6 @@ class Variant:
     has_profile: bool = False
     # Whether it has the cluster settings of the Ansible collection, such as failsafe mode
     is_like_playbook: bool = False
-
-
-def merge(old, new):
-    for key, entry in new.items():
-        old[key] = merge(old[key], entry) if isinstance(entry, dict) and isinstance(old.get(key), dict) else entry
-    return old
-
-
-def request(host, path, body=None, method=None, seconds=2, login=manual.OPERATOR):
-    """The status and text of the REST API's answer; (0, the error) if there is none."""
-    connection = http.client.HTTPConnection(host.address, 8008, timeout=seconds)
-    try:
-        connection.request(
-            method or ("GET" if body is None else "POST"), path, None if body is None else json.dumps(body),
-            {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {})
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
-    except (OSError, http.client.HTTPException) as error:
-        return 0, str(error)
-    finally:
-        connection.close()
-
-
-def document(host, path):
-    status, text = request(host, path)
-    return json.loads(text) if status == 200 else {}
 
 
 def others(host):
@@ -94,13 +67,15 @@ def erase(store="ensemble"):
         stores.start(store, APPLICATION)
 
 
-class Cluster:
+class Cluster(members.Cluster):
     """Three members that run Matriarch."""
 
     title = "Matriarch"
     unit = "matriarch"
+    SETTLE_SECONDS = 90
 
     def __init__(self, variant):
+        super().__init__(MEMBERS)
         self.variant = variant
 
     def file(self, host):
@@ -132,32 +107,16 @@ class Cluster:
         self.create_tables()
 
     def create_tables(self):
-        leader = self.wait_until_whole(120)
+        leader = self.settle(120)
         sql(leader, "create database app", database="postgres")
         sql(leader, "create table writes (writer text, number bigint)", "create table sales as select 1 as amount",
             "create table totals (writer text primary key, count bigint)", "create publication audit for table writes")
 
-    def recycle_wal(self):
-        """A server in use has old WAL segments to reuse. A new one has to create each, even during a shutdown."""
-        leader = self.wait_until_whole()
-        for _ in range(14):
-            sql(leader, "select pg_logical_emit_message(true, 'ballast', '')", "select pg_switch_wal()")
-        for _ in range(2):
-            wait("the segments are archived", lambda: value(
-                leader, "select count(*) = 0 from pg_ls_archive_statusdir() where name ~ 'ready$'"))
-            end = sql(leader, "checkpoint", "select pg_current_wal_lsn()")[0][0]
-            for host in others(leader):
-                wait("the standby has the checkpoint", lambda host=host, end=end: value(
-                    host, f"select pg_last_wal_replay_lsn() >= '{end}'"))
-                sql(host, "checkpoint")
-
     def is_listed(self, leader):
         """Whether all agents answer, and the store names this leader, and both standbys as fit to lead next."""
-        members = document(leader, "/cluster").get("members", [])
-        roles = {member["name"]: (member.get("role"), member.get("state")) for member in members}
         standbys = {host.name: ("quorum_standby", "streaming") for host in others(leader)}
-        return roles == {leader.name: ("leader", "running"), **standbys} and all(
-            request(host, "/health")[0] == 200 for host in MEMBERS)
+        return leader.roles() == {leader.name: ("leader", "running"), **standbys} and all(
+            host.ask("/health")[0] == 200 for host in MEMBERS)
 
     def whole(self):
         """The leader, if there is exactly one, two standbys stream from it, and all of ZooKeeper serves."""
@@ -169,12 +128,8 @@ class Cluster:
             where application_name ~ '^pg[0-9]$' and state = 'streaming' and sent_lsn - flush_lsn < 1e6""")
         return leader if streams == 2 and self.is_listed(leader) and ensemble.is_whole() else None
 
-    def wait_until_whole(self, seconds=90):
-        return wait("one leader and two standbys that stream", self.whole, seconds, every=0.4)
-
     def switch_over(self, leader, candidate, seconds=60):
-        status, text = request(leader, "/switchover", {"leader": leader.name, "candidate": candidate.name},
-                               seconds=seconds)
+        status, text = leader.ask("/switchover", {"leader": leader.name, "candidate": candidate.name}, seconds=seconds)
         if status != 200 or candidate.name not in text:
             raise Failure(f"switchover to {candidate.name}: {text}")
 
@@ -182,13 +137,13 @@ class Cluster:
         """Each takeover doubles the standbys' wait for ten minutes. New agents begin afresh, and PostgreSQL goes on."""
         for host in MEMBERS:
             host.run("systemctl kill --kill-whom=main --signal=KILL matriarch")
-            self.wait_until_whole()
+            self.settle()
 
     def add_slot(self, name):
         """Adds a permanent logical slot, and waits until every member has it."""
-        leader = self.wait_until_whole()
+        leader = self.settle()
         slot = {"type": "logical", "database": "app", "plugin": "pgoutput"}
-        wait("the slot is configured", lambda: request(leader, "/config", {"slots": {name: slot}}, "PATCH")[0] == 200)
+        wait("the slot is configured", lambda: leader.ask("/config", {"slots": {name: slot}}, "PATCH")[0] == 200)
         wait("the leader has the slot", lambda: self.has_slot(leader, name))
 
     @staticmethod
@@ -199,7 +154,7 @@ class Cluster:
         """What the agents have decided after a time of the wall clock, as lines with milliseconds from it."""
         found = set()
         for host in MEMBERS:
-            for one in document(host, "/decisions?kept=true").get("decisions", []):
+            for one in (host.get("/decisions?kept=true") or {}).get("decisions", []):
                 at = datetime.datetime.fromisoformat(one["at"]).timestamp() - since
                 if at >= 0:
                     facts = json.dumps(one["facts"]) if one["facts"] else ""

@@ -1,1 +1,0 @@
-"""The three checks with which a campaign ends: bounded, back to normal, and back in time. See README.md."""
