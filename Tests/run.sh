@@ -85,7 +85,7 @@ source "$ROOT/Tests/lanes.sh"
 STORES=(StoreTests PluginTests PostgresControlTests LeaseGuardTests AgentRuntimeTests)
 SYSTEM=(SystemTests)
 # What `upgrade` begins with while no release is tagged.
-LAST_RELEASE=7524e291
+LAST_RELEASE=7455a7db
 # Every other target with tests needs no server. Those that only compute keep every thread of Swift's for a minute, and
 # have a process of their own: the rest have clocks and connections, and would be late through no fault of theirs. For
 # the same reason those run one at a time.

@@ -38,8 +38,8 @@ SETUP = manual.commands(SECTION, "ansible-galaxy")
 INVENTORY = manual.block("first-cluster.md", SECTION, "ini")
 PLAYBOOK = manual.commands(SECTION, "ansible-playbook").strip()
 SETTINGS = manual.block("ansible.md", "Changing the cluster", "sh").strip()
-# That of the tutorials of 0.2.1 and 0.3.0.
-RELEASED_INVENTORY = """[matriarch_members]
+# Without a virtual address, pgbouncer or databases.
+PLAIN_INVENTORY = """[matriarch_members]
 pg1 ansible_host=10.0.0.1
 pg2 ansible_host=10.0.0.2
 pg3 ansible_host=10.0.0.3

@@ -1,6 +1,7 @@
 """The steps of the Ansible test that begin with hosts without Matriarch. Each returns what it has shown."""
 
 import json
+import os
 import re
 import subprocess
 import time
@@ -14,7 +15,6 @@ from ansible_site import Run, require
 from hosts import APPLICATION, MEMBERS, SHARE, on_each, wait
 from machine import ROOT
 
-RELEASE = "0bad75f9"
 STORE_FILES = "/var/lib/zookeeper/version-2 /etc/zookeeper/conf/zoo.cfg /var/lib/etcd/* /etc/default/etcd /etc/etcd"
 
 
@@ -132,26 +132,24 @@ def erase(keep_store=False):
 
 
 def upgrade_collection():
-    """A cluster of a released collection, whose control node has only ansible-core."""
+    """A cluster of the previous release's collection, whose control node has only ansible-core."""
+    release = os.environ["PREVIOUS_RELEASE"]
     erase()
-    site.write_inventory(site.RELEASED_INVENTORY)
-    subprocess.run(["git", "archive", "-o", SHARE / "released.tar", RELEASE, "examples/ansible"], cwd=ROOT, check=True)
+    site.write_inventory(site.PLAIN_INVENTORY)
+    subprocess.run(["git", "archive", "-o", SHARE / "released.tar", release, "examples/ansible"], cwd=ROOT, check=True)
     site.as_admin("tar xf /mnt/share/released.tar\nansible-galaxy collection install --force ./examples/ansible")
     Run()
     cluster.create_table()
-    unchanged = "grep -v -e primary_start_timeout -e tcp_keepalives /etc/matriarch/matriarch.yml"
+    unchanged = "cat /etc/matriarch/matriarch.yml"
     before = [host.run(unchanged) for host in MEMBERS]
     steps = manual.block("upgrades.md", "With Ansible", "sh").strip()
     with cluster.writing(switchovers=0, allows_errors=False) as client:
         run = Run(command=f"export ANSIBLE_COLLECTIONS_SCAN_SYS_PATH=false\n{steps}")
     after = [host.run(unchanged) for host in MEMBERS]
     require(after == before, f"the members' files have changed: {run.report()}")
-    on_each(MEMBERS, lambda host: host.run("ss -ltn | grep ':2181 '"))
     require("the store's server restarted" not in run.report(), f"the summary is: {run.report()}")
     APPLICATION.run("test ! -e /etc/keepalived -a ! -e /etc/pgbouncer")
-    require("primary_start_timeout: from 0 to 15" in run.report(), f"the summary is: {run.report()}")
-    on_each([*MEMBERS, APPLICATION], lambda host: host.run("test $(sysctl -n net.ipv4.tcp_retries2) = 15"))
-    return f"the cluster and the inventory of {RELEASE} work, and get none of the new parts; {client.summary}"
+    return f"the cluster and the inventory of {release} work, and get no optional parts; {client.summary}"
 
 
 def require_working_cluster():

@@ -32,7 +32,8 @@ export PYTHONDONTWRITEBYTECODE=1
 HARNESS=$ROOT/Tests/Support/Python
 
 # The release to which docs/tasks/downgrade.md leads back.
-PREVIOUS_RELEASE=7524e291
+PREVIOUS_RELEASE=7455a7db
+export PREVIOUS_RELEASE
 # The servers, what the clients and Tests/Campaigns/Extras need, and what the package depends on.
 LIBRARIES=(libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
 PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}"
