@@ -8,7 +8,6 @@ Exit status: 0 if all faults pass, 1 if one fails, 2 if the arguments are wrong 
 import argparse
 import concurrent.futures
 import dataclasses
-import fnmatch
 import json
 import os
 import pathlib
@@ -21,6 +20,7 @@ import harms
 import machine
 import records
 from catalogue import FAULTS
+from command_line import select
 from hosts import PeerCluster
 from machine import Failure
 from trial import Trial
@@ -45,10 +45,7 @@ def parse():
     for name in ("--account", "--trial"):
         add(name, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    patterns = options.only or ["*"]
-    if unknown := [pattern for pattern in patterns if not fnmatch.filter(FAULTS, pattern)]:
-        parser.error(f"nothing matches --only {unknown[0]}")
-    options.faults = [FAULTS[name] for name in FAULTS if any(fnmatch.fnmatch(name, pattern) for pattern in patterns)]
+    options.faults = select(FAULTS.values(), options.only)
     options.logs = options.logs.resolve() / ("patroni" if options.record else "matriarch")
     return options
 
