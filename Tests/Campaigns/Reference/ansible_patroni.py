@@ -15,7 +15,7 @@ from patroni_cluster import UNIT
 
 FILE = "/etc/patroni/config.yml"
 PLAYBOOK = manual.block("ansible.md", "Replacing Patroni", "sh").strip()
-INVENTORY = re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.RELEASED_INVENTORY)
+INVENTORY = re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.PLAIN_INVENTORY)
 TARGET = f"host={','.join(host.address for host in MEMBERS)} {cluster.LOGIN} target_session_attrs=read-write"
 # What the drop-in must have in common with matriarch.service.
 PROPERTIES = ("Type,KillMode,KillSignal,OOMPolicy,TimeoutStartUSec,TimeoutStopUSec,Restart,RestartUSec,WatchdogSignal,"
