@@ -9,9 +9,9 @@ from collections.abc import Callable
 from time import sleep
 
 from clients import Session
-from hosts import request, shell
-from local_cluster import merge
-from machine import Failure
+from machine import Failure, shell
+from members import merge
+from network import request
 
 ALL_STORES = ("zookeeper", "etcd", "consul")
 # Seconds: below retry_timeout, between that and ttl, and well above ttl.
@@ -203,7 +203,7 @@ def kill_agent(trial, role, seconds):
 @fault("hang-standby-agent-long", "standby", LONG)
 def hang_agent(trial, role, seconds):
     host = getattr(trial, role)
-    with trial.suspended(host, host.agent_process()):
+    with trial.suspended(host, [host.agent_pid()]):
         sleep(seconds)
 
 
@@ -214,7 +214,7 @@ def hang_agent(trial, role, seconds):
 def kill_process(trial, role, title):
     host = getattr(trial, role)
     with trial.nothing_in_flight():
-        host.send(signal.SIGKILL, host.processes(title) if title else host.postmaster())
+        host.send(signal.SIGKILL, host.running(title) if title else host.postmaster())
 
 
 @fault("hang-primary-postmaster", "primary", None)
@@ -224,13 +224,13 @@ def kill_process(trial, role, title):
 @fault("hang-standby-replay", "standby", "startup")
 def hang_process(trial, role, title):
     host = getattr(trial, role)
-    with trial.suspended(host, host.processes(title) if title else host.postmaster()):
+    with trial.suspended(host, host.running(title) if title else host.postmaster()):
         sleep(LONG)
 
 
 @fault("hang-primary-server", stores=("zookeeper", "etcd"), compares_losses=False)
 def hang_server(trial):
-    with trial.suspended(trial.primary, trial.primary.postmaster() + trial.primary.processes("postgres: ")):
+    with trial.suspended(trial.primary, trial.primary.postmaster() + trial.primary.running("postgres: ")):
         trial.await_failover()
 
 
@@ -249,7 +249,7 @@ def take_all_connections(trial):
 @fault("hang-store-long", LONG, stores=ALL_STORES)
 @fault("failsafe-hang-store-long", LONG, stores=ALL_STORES, dynamic=FAILSAFE)
 def hang_store(trial, seconds):
-    with trial.suspended(trial.store, trial.store.agent_process()):
+    with trial.suspended(trial.store, [trial.store.agent_pid()]):
         sleep(seconds)
 
 
@@ -280,7 +280,7 @@ def empty_store(trial):
 @fault("failsafe-store-set-back", stores=ALL_STORES, dynamic=FAILSAFE)
 def set_store_back(trial):
     data = trial.store.data
-    with trial.suspended(trial.store, trial.store.agent_process()):
+    with trial.suspended(trial.store, [trial.store.agent_pid()]):
         shell(f"cp -a {data} {data}.old")
     trial.configure(maximum_lag_on_failover=2 << 20)
     sleep(MEDIUM)
@@ -376,7 +376,7 @@ def reboot_everything(trial):
 
 @fault("hang-primary-host", compares_losses=False)
 def hang_host(trial):
-    with trial.cut([trial.primary]), trial.suspended(trial.primary, trial.primary.processes()):
+    with trial.cut([trial.primary]), trial.suspended(trial.primary, trial.primary.running()):
         trial.await_failover()
 
 

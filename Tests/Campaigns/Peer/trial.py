@@ -9,8 +9,7 @@ import judge
 import machine
 from clients import LedgerSession, Session, ledger_numbers
 from harms import COPY, LOSS, NO_FAILOVER, NO_RECOVERY, PRIMARY_SESSIONS, STANDBY_SESSIONS, STOP
-from hosts import shell
-from machine import Failure, wait
+from machine import Failure, shell, wait
 from writer import Habits, Writer
 
 # The seconds after which a failover or a recovery counts as missing.
@@ -79,9 +78,8 @@ class Trial:
 
     def is_whole(self):
         """Whether one member leads, all report that they run, and a new row reaches the standbys."""
-        if not (leader := self.cluster.leader()):
-            raise Failure("there is no leader")
-        states = [row.get("state") for row in (leader.get("/cluster") or {}).get("members", [])]
+        leader = self.cluster.require_leader()
+        states = [row.get("state") for row in leader.listed()]
         streams = 1 if self.cluster.setup.last_tags.get("nostream") else 2
         if len(states) != 3 or states.count("streaming") != streams:
             raise Failure(f"the members' states are {states}")
@@ -180,7 +178,7 @@ class Trial:
 
     def end_agent(self, host, number):
         host.signal_agent(number)
-        wait(f"the agent of {host.name} ends", lambda: host.agent.poll() is not None, PATIENCE)
+        host.await_end(PATIENCE)
 
     def configure(self, **settings):
         wait("a member leads", self.cluster.leader).rest("PATCH", "/config", settings)

@@ -1,5 +1,6 @@
 """Members with real agents, each on a host that consists of a mount, a process and an IPC namespace."""
 
+import contextlib
 import dataclasses
 import datetime
 import json
@@ -124,6 +125,14 @@ class Host(members.Member):
 
     def signal_agent(self, number):
         os.kill(self.agent_pid(), number)
+
+    def send(self, number, pids):
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        # nsenter stops together with its child.
+        if number == signal.SIGCONT:
+            self.agent.send_signal(number)
 
     def await_end(self, seconds=90):
         wait(f"the agent of {self.name} ends", lambda: self.agent.poll() is not None, seconds)
