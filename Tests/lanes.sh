@@ -50,7 +50,7 @@ run_part() {
     audit) python3 -B "$ROOT/Tests/Campaigns/Audit/audit_test.py" ;;
     evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
-    peer) PYTHONPATH=$ROOT/Tests/Campaigns/Audit:$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
+    peer) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
     ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
     haproxy-reload) python3 -B "$ROOT/Tests/Campaigns/Clients/haproxy_reload_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;

@@ -2,7 +2,7 @@ import ClusterModel
 import Glibc
 import TestServers
 
-/// The checks of `Tests/Campaigns/Audit/final_checks`: bounded, back to normal, and back in time.
+/// The checks of `Tests/Support/Python/final_checks`: bounded, back to normal, and back in time.
 extension TestCluster {
     /// Describes the cluster before its first fault.
     package func recordNormal() throws { try finalCheck("record") }
@@ -51,7 +51,7 @@ extension TestCluster {
 
     private func finalCheck(_ step: String) throws {
         let tests = "/" + #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
-        let variables = ["PGPASSWORD": password, "PYTHONPATH": "\(tests)/Campaigns/Audit:\(tests)/Support/Python"]
+        let variables = ["PGPASSWORD": password, "PYTHONPATH": "\(tests)/Support/Python"]
         let result = try CommandResult.run(
             ["/usr/bin/python3", "-B", "-m", "final_checks", step], directory: directory, within: 900,
             environment: variables.merging(kerberosVariables) { own, _ in own }, input: finalPlan.serialized())

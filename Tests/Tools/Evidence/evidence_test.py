@@ -503,7 +503,8 @@ class StepTests(unittest.TestCase):
     def test_the_pages_that_the_hosts_read_are_inputs(self):
         special = {"ansible_release": ANSIBLE_UPGRADE, "ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}
         special |= {f"check_{name}": inputs for name, inputs in TASKS.items()}
-        for script in (*ROOT.glob("Tests/Campaigns/Reference/*.py"), *ROOT.glob("Tests/Campaigns/Extras/*.py")):
+        folders = ("Campaigns/Reference", "Campaigns/Extras", "Support/Python/Systemd")
+        for script in (one for folder in folders for one in ROOT.glob(f"Tests/{folder}/*.py")):
             if script.stem in ("check_manual", "monitoring", "manual_site", "reference_test", "downtime"):
                 continue
             inputs = next((one for prefix, one in special.items() if script.stem.startswith(prefix)), HOSTS)
