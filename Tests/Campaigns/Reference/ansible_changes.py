@@ -25,6 +25,8 @@ def run_again():
     with cluster.writing(switchovers=0) as client:
         Run("--diff -vvv").require_no_change()
         Run("--check --diff").require_no_change()
+        brief = Run(command=f"ANSIBLE_STDOUT_CALLBACK=matriarch.postgresql.brief {site.PLAYBOOK}").output
+        require(len(brief.splitlines()) < 100 and "\nTo connect" in brief and "callback" not in brief, brief)
     return f"changed=0, also with --check; {client.summary}"
 
 
@@ -159,7 +161,7 @@ def create_databases():
         again.require_no_change()
         require("w:rd" not in again.output, "a role's password is in the output")
         site.set_variables(variables + "  - hostssl app app 10.9.0.0/24 scram-sha256\nvault_reports_password: other\n")
-        Run(command=site.SETTINGS, refusal="PostgreSQL rejects pg_hba.conf")
+        Run(command=site.SETTINGS, refusal="PostgreSQL rejects pg_hba.conf").require_no_change()
         site.set_variables("matriarch_roles: [{name: app, password: null}]")
         Run(command=site.SETTINGS, refusal="a text that is not empty").require_no_change()
         site.set_variables("{}")

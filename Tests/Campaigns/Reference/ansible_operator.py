@@ -27,15 +27,15 @@ def apply(variables, expected, *lines):
 def keep_values():
     edit("takeover_after=5s", "primary_start_timeout=120")
     apply("{}", ("5s", 120), "Changed: no setting")
-    edit("primary_start_timeout=15")
-    apply("matriarch_dynamic_settings: {takeover_after: 2s, retry_timeout: 13, ttl: 40}", ("2s", 15),
+    edit("primary_start_timeout=0")
+    apply("matriarch_dynamic_settings: {takeover_after: 2s, retry_timeout: 13, ttl: 40}", ("2s", 0),
           "takeover_after: from 5s to 2s")
     require(PROXIES[0].run("sysctl -n net.ipv4.tcp_retries2") == "7\n", "the kernel's limit ignores retry_timeout")
-    edit("retry_timeout=10", "ttl=30")
+    edit("retry_timeout=10", "ttl=30", "primary_start_timeout=15")
     apply("matriarch_dynamic_settings: {synchronous_mode: false}", (None, None), "takeover_after: from 2s to (not set)")
     apply("{}", ("2s", 15), "synchronous_mode: from false to quorum")
-    return ("an operator's timings stay unless the inventory names them; the playbook's own go and return with the "
-            "synchronous mode; the summary has both values")
+    return ("an operator's timings stay unless the inventory names them; the playbook's own "
+            "go and return with the synchronous mode; the summary has both values")
 
 
 def report_failure():
@@ -45,7 +45,10 @@ def report_failure():
     require("did you mean extensions?" in run.output and "hidden-word" not in run.output, run.output)
     require("No earlier task had made a change" in run.output, f"the refusal ends with: {run.output[-500:]}")
     site.set_variables("matriarch_pg_hba: [hostssl app app 10.9.0.0/24 scram-sha256]")
-    end = Run(command=site.SETTINGS, refusal="PostgreSQL rejects pg_hba.conf").output.split("PLAY RECAP")[-1]
+    Run(command=site.SETTINGS, refusal="PostgreSQL rejects pg_hba.conf").require_no_change()
+    site.set_variables("matriarch_settings: {tags: {rack: a}}\n"
+                       "matriarch_databases: [{name: app, owner: app, extensions: [no_such_extension]}]")
+    end = Run(command=site.SETTINGS, refusal="no_such_extension").output.split("PLAY RECAP")[-1]
     require("Write the configuration file (pg1, pg2, pg3)" in end, f"the failed run ends with: {end}")
     site.set_variables("{}")
     require("has failed" not in Run(command=site.SETTINGS).output, "a successful run reports a failure")
