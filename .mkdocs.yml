@@ -28,7 +28,5 @@ markdown_extensions:
   - sane_lists
   - toc: {permalink: true, toc_depth: 3}
 plugins:
-  # The hook gives it the pages of examples/packages/manual/moved.yml.
-  - redirects
   # Underscores and dots inside a word do not divide it, so that a setting or a rule code is one word.
   - search: {separator: '[\s\-,:;!?=\[\](){}"`/]+|\.(?!\w)|&[lg]t;'}

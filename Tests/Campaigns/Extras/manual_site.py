@@ -19,7 +19,6 @@ from waiting import wait
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORK = ROOT / ".build/site-test"
 SITE = WORK / "html"
-MOVED = "examples/packages/manual/moved.yml"
 ARTICLE = "Sources/M/M.docc/Article.md"
 SVG = "{http://www.w3.org/2000/svg}"
 # What an operator types, and the pages of which one must be among the first three results.
@@ -132,18 +131,6 @@ class Reading(unittest.TestCase):
         self.picture("desktop-design")
         self.assert_stayed_in(SITE.as_uri() + "/")
 
-    def test_old_names_are_redirected(self):
-        for old, new in (
-            ("security.html", "tasks/security.html"),
-            ("safety.html#not-covered", "concepts/safety.html#not-covered"),
-            ("tls.html#renewal", "tasks/tls.html#renewing-certificates"),
-            ("planned-work.html#using-pg_ctl", "tasks/pause.html#using-pg_ctl"),
-        ):
-            self.browser.call("Page.navigate", url=f"{SITE.as_uri()}/{old}")
-            self.wait(f"location.href == '{SITE.as_uri()}/{new}' && document.readyState == 'complete'")
-            if "#" in new:
-                self.wait("document.querySelector(':target')")
-
     def test_from_a_server(self):
         with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(QuietHandler, directory=WORK)) as web:
             threading.Thread(target=web.serve_forever, daemon=True).start()
@@ -161,7 +148,6 @@ class Building(unittest.TestCase):
         for name in (".build", ".mkdocs.yml", "Tests"):
             (self.root / name).symlink_to(ROOT / name)
         shutil.copytree(ROOT / "examples/packages", self.root / "examples/packages")
-        (self.root / MOVED).write_text("pages: {old.md: tasks/a.md}\nsections:\n  tasks/a.md:\n    old: tasks/a.md\n")
         (self.root / "docs/tasks").mkdir(parents=True)
         self.write("CHANGELOG.md", "## 0.3.0\n\n[a](docs/tasks/a.md#1-install)")
         self.write("docs/README.md", "## Tasks\n\n- [A](tasks/a.md): a page\n\n## Design\n\n"
@@ -170,7 +156,6 @@ class Building(unittest.TestCase):
         self.write("Sources/M/M.docc/M.md", "# ``M``\n\n## Topics\n\n### Group\n- <doc:Article>\n- ``Type/run(_:)``")
         self.write(ARTICLE, "# An article\n\n``M`` [t](doc:M#Topics) [a](../../../docs/tasks/a.md)\n\n"
                    "```\n``as/is``\n```")
-        self.write("docs/old.md", "This page has moved.")
         self.write("docs/tasks/a.md", "## 1. Install\n## The playbook's `pg_hba` & more\n## 1. Install\n\n"
                    "[a](#1-install-1) [b](#the-playbooks-pg_hba--more) [c](../../CHANGELOG.md#030) [d](../../Tests)")
 
@@ -182,7 +167,6 @@ class Building(unittest.TestCase):
         result = build(self.root, self.root / "html")
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertIn("d (<code>Tests</code>)", (self.root / "html/tasks/a.html").read_text())
-        self.assertNotIn("has moved", (self.root / "html/search/search_index.js").read_text())
 
     def test_docc_pages_are_converted(self):
         result = build(self.root, self.root / "html")
@@ -213,10 +197,7 @@ class Building(unittest.TestCase):
             ("docs/tasks/a.md", "[x](dead.md)", "dead.md"),
             ("docs/tasks/a.md", "[x](#dead)", "#dead"),
             ("docs/tasks/a.md", "[x](../../dead.sh)", "dead.sh"),
-            ("docs/tasks/a.md", "[x](../old.md)", "old.md"),
             ("CHANGELOG.md", "[x](docs/tasks/a.md#dead)", "#dead"),
-            (MOVED, "    older: tasks/a.md#dead", "#dead"),
-            (MOVED, "    1-install: tasks/a.md", "still exists"),
             ("docs/tasks/unlisted.md", "# Unlisted", "unlisted.md"),
             ("docs/tasks/a.md", "![x](../pictures/dead.svg)", "dead.svg"),
             (ARTICLE, "<doc:Dead>", "Dead.md"),

@@ -10,8 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from mkdocs.structure.files import File
-from mkdocs.utils import get_relative_url
-from mkdocs.utils.yaml import yaml_load
 
 log = logging.getLogger("mkdocs.hooks.manual")
 INDEX, CHANGELOG = "README.md", "CHANGELOG.md"
@@ -22,7 +20,6 @@ DESIGN = "design/"
 # explain.
 WEIGHTS = {"tasks/": 2, "index.html": 0.3, "CHANGELOG.html": 0.3, "reference/evidence.html": 0.3, DESIGN: 0.2}
 TABLES = ("reference/settings.md", "reference/messages.md")
-MOVED = yaml_load(Path(__file__).with_name("moved.yml").read_text("utf-8"))
 # The search results for the rows of these pages.
 rows: list[dict[str, str]] = []
 # The anchors of the current page.
@@ -84,14 +81,9 @@ def on_config(config: Any) -> None:
     outside.update(find_outside(docs.parent))
     config.nav = navigation(contents(docs))
     config.mdx_configs["toc"]["slugify"] = anchor
-    config.plugins["redirects"].config["redirect_maps"] = MOVED["pages"]
 
 
 def on_files(files: Any, config: Any) -> None:
-    # The other files directly in docs only say where a page has moved, because a release prints their paths.
-    for file in files.documentation_pages():
-        if "/" not in file.src_uri and file.src_uri != INDEX:
-            files.remove(file)
     for source, name in outside.items():
         files.append(File.generated(config, name, abs_src_path=str(source)))
 
@@ -165,31 +157,6 @@ def on_page_content(html: str, page: Any, **_: Any) -> str:
     return re.sub(r"(?s)<tr>(\n<td><code>.*?</tr>)", index, html) if page.file.src_uri in TABLES else html
 
 
-def on_post_page(html: str, page: Any, **_: Any) -> str:
-    """Forwards a page's former anchors. The plugin for redirects only passes an anchor on unchanged."""
-    sections = MOVED["sections"].get(page.file.src_uri)
-    if not sections:
-        return html
-    targets = {f"#{old}": get_relative_url(new.replace(".md", ".html"), page.url) for old, new in sections.items()}
-    script = f"const movedTo = {json.dumps(targets)}[location.hash]; if (movedTo) location.replace(movedTo)"
-    return html.replace("</head>", f"<script>{script}</script></head>", 1)
-
-
-def check_moved_sections(site: Path) -> None:
-    def exists(link: str) -> bool:
-        name, _, fragment = link.partition("#")
-        file = (site / name).with_suffix(".html")
-        return file.exists() and (not fragment or f'id="{fragment}"' in file.read_text("utf-8"))
-
-    for page, sections in MOVED["sections"].items():
-        for link in (page, *sections.values()):
-            if not exists(link):
-                log.warning("moved.yml names '%s', which does not exist.", link)
-        for old in sections:
-            if exists(f"{page}#{old}"):
-                log.warning("moved.yml redirects '%s#%s', which still exists.", page, old)
-
-
 def rank(index: dict[str, Any], items: str) -> None:
     """Weights the search results. A page's line in the table of contents counts as much as its title."""
     summaries = {page.replace(".md", ".html"): title + text for title, page, text in INDEX_ITEM.findall(items)}
@@ -206,7 +173,6 @@ def rank(index: dict[str, Any], items: str) -> None:
 
 def on_post_build(config: Any) -> None:
     site = Path(config.site_dir)
-    check_moved_sections(site)
     index = json.loads((site / "search/search_index.json").read_text("utf-8"))
     index["docs"] += rows
     rank(index, contents(Path(config.docs_dir)))
