@@ -17,6 +17,7 @@ import results
 from claims import CLAIMS
 from evidence import ROOT, Evidence
 from inputs import PAGE, PRODUCT, RESULTS, VERSION_FILES, git, head, without_version
+from page import state
 from steps import (
     AFTER_A_REPAIR_THAT_GUARDS_DATA,
     AFTER_ANY_REPAIR,
@@ -78,6 +79,12 @@ class RepositoryTests(unittest.TestCase):
         self.evidence.write_page()
         return (self.root / PAGE).read_text()
 
+    def state(self, step):
+        return state(self.evidence.gate(), step)
+
+    def last_figures(self):
+        return results.read(self.root / RESULTS)[-1].figures
+
     def recorded(self):
         return [attempt.step for attempt in results.read(self.root / RESULTS)]
 
@@ -86,32 +93,39 @@ class EvidenceTests(RepositoryTests):
     def test_only_what_has_run_is_claimed(self):
         self.evidence.run(GOOD)
         page = self.page()
-        for text in (rf"| Seventeen (17.6) | `cat Tests/output \| cat` | passed | `{head(self.root)[:8]}` |",
-                     "Steps: 2", "present product: 1", "real clusters: 1", "any mode: 2,119",
-                     "simulator: 100", "once` | not run |"):
+        for text in ("| 1.2.3 | 0 | 1 |", "- Not run: `flaky`\n", "PostgreSQL: 17.6\n"):
             self.assertIn(text, page)
-        self.assertEqual(page.count("\n| ---"), 1)
+        self.assertNotIn(head(self.root)[:8], page)
+        self.assertEqual([self.last_figures()[name] for name in ("commits", "seeds")], [2119, 100])
 
-    def test_each_step_names_its_releases_of_postgresql(self):
+    def test_a_pass_counts_for_the_version_that_it_tested(self):
+        self.evidence.run(GOOD)
+        self.commit({VERSION_FILES[0]: '#define MATRIARCH_VERSION "2.0.0"\n'})
+        self.evidence.run(FLAKY)
+        self.assertNotIn("2.0.0", self.page())
+        self.evidence.run(FLAKY)
+        self.assertIn("| 2.0.0 | 0 | 1 |\n| 1.2.3 | 0 | 1 |", self.page())
+
+    def test_the_releases_of_postgresql_are_named(self):
         step = Step("suite", "Suite", "echo 'PostgreSQL 15.20 (/usr/bin)'; cat Tests/output Tests/output", HOSTS)
         self.evidence = Evidence(self.root, [step], BUILD)
         self.evidence.run(step)
-        self.assertIn("| Suite (PostgreSQL 15.20 and 17.6) |", self.page())
+        self.assertIn("PostgreSQL: 15.20, 17.6\n", self.page())
 
     def test_a_failure_stays_on_the_page(self):
         self.assertEqual(self.evidence.run_all([FLAKY]), ["flaky"])
-        self.assertIn("| **failed** |", self.page())
+        self.assertIn("- `flaky`: **failed**\n", self.page())
         self.commit({})
         self.assertEqual(self.evidence.run_all([FLAKY]), [])
-        self.assertIn("| passed **in attempt 2** |", self.page())
+        self.assertIn("- `flaky`: passed **in attempt 2**\n", self.page())
 
     def test_changed_inputs_do_not_hide_a_failure(self):
         self.assertFalse(self.evidence.run(FLAKY))
         for text in ("2", "3"):
             self.commit({"Sources/a.swift": text})
             self.assertTrue(self.evidence.run(FLAKY))
-            self.assertIn("| passed; earlier failures: 1 |", self.page())
-            self.assertIn("passed after earlier failures: 1", self.page())
+            self.assertEqual(self.state(FLAKY), "passed; earlier failures: 1")
+            self.assertIn("of the product or of a test: 1\n", self.page())
 
     def test_a_reverted_change_does_not_hide_a_failure(self):
         step = Step("strict", "", "grep Tested Tests/output")
@@ -120,7 +134,7 @@ class EvidenceTests(RepositoryTests):
             self.commit({"Tests/output": text, PAGE: "old"})
             self.assertEqual(self.evidence.run(step), passes)
         self.commit({"Tests/output": OUTPUT})
-        self.assertIn("| passed; earlier failures: 1 |", self.page())
+        self.assertEqual(self.state(step), "passed; earlier failures: 1")
 
     def test_the_fault_report_of_a_failed_step_is_kept(self):
         command = "mkdir .build/fault-report && echo why >.build/fault-report/cut.log && false"
@@ -167,7 +181,8 @@ class EvidenceTests(RepositoryTests):
             self.write({name: "changed"})
             self.assertFalse(self.evidence.run(GOOD))
             self.commit({})
-            self.assertIn(f"| passed; **due again** | `{tested[:8]}`{'' if name == TUTORIAL else '†'} |", self.page())
+            self.assertEqual(self.state(GOOD), "passed; **due again**")
+            self.assertEqual(self.evidence.gate().is_present_product(tested), name == TUTORIAL)
             self.assertFalse(self.evidence.has_passed(GOOD))
             self.assertTrue(self.evidence.has_passed(GOOD, since=tested))
             self.assertFalse(self.evidence.has_passed(GOOD, since="HEAD"))
@@ -198,14 +213,11 @@ class EvidenceTests(RepositoryTests):
         self.assertTrue(self.evidence.cannot_run(FLAKY))
         self.assertIn("**cannot run** on its machine: no containers; failed attempts: 1", self.page())
 
-    def test_machines_are_numbered_only_if_they_differ(self):
+    def test_each_machine_is_named(self):
         self.evidence.run(GOOD)
-        self.assertIn("| Minutes |\n", self.page())
-        self.assertIn("All machines had ", self.page())
-        other = results.read(self.root / RESULTS)[0]._replace(step=FLAKY.name, machine="Zinc 1")
-        results.append(self.root / RESULTS, other)
-        for text in ("| Minutes | Machine |\n", "| 1 |\n", "| 2 |\n", "Machine 2 has Zinc 1."):
-            self.assertIn(text, self.page())
+        first = results.read(self.root / RESULTS)[0]
+        results.append(self.root / RESULTS, first._replace(step=FLAKY.name, machine="Zinc 1"))
+        self.assertIn(f"Machines: {first.machine}; Zinc 1\n", self.page())
 
     def test_a_step_gets_the_package_of_its_inputs(self):
         step = Step("hosts", "", "cmp $MATRIARCH_PACKAGE Sources/a.swift", HOSTS, needs_packages=True)
@@ -240,6 +252,9 @@ class GateTests(RepositoryTests):
         gate = self.evidence.gate()
         return [step.name for step in gate.steps if gate.is_due(step)]
 
+    def summary(self):
+        return self.evidence.gate().summary()
+
     def repair(self, text, *steps, guards_data=False):
         self.commit({"Sources/a.swift": text})
         self.assertTrue(self.evidence.name_repair("HEAD", steps, guards_data))
@@ -248,12 +263,14 @@ class GateTests(RepositoryTests):
     def test_the_core_passes_on_one_product_in_several_commits(self):
         product = head(self.root)[:8]
         for number, name in enumerate(self.core):
-            self.assertIn(f"has not passed** on the product of commit `{product}`: {number} of 10", self.page())
+            self.assertIn(f"has not passed** on the product of commit `{product}`: {number} of 10", self.summary())
+            self.assertIn(f"has not passed on the present product**: {number} of 10", self.page())
             self.passes(name)
             self.commit({"Tests/a.py": name, "README.md": name})
-        self.assertIn(f"has passed on one product commit**, `{product}`.", self.page())
+        self.assertIn(f"has passed on one product commit**, `{product}`.", self.summary())
+        self.assertIn("has passed on the present product.**", self.page())
         self.assertEqual(self.due(), ["fuzz"])
-        self.assertNotIn("`†", self.page())
+        self.assertNotIn("passed†", self.page())
 
     def test_a_waiting_run_does_not_repeat_a_step_after_a_change_of_documents(self):
         first, second = self.core["short"], self.core["sites"]
@@ -272,7 +289,7 @@ class GateTests(RepositoryTests):
         self.passes("sites")
         self.commit({"examples/ansible/a.yml": ""})
         self.passes(*self.core.keys() - {"sites"})
-        self.assertIn("has not passed**", self.page())
+        self.assertIn("has not passed on", self.page())
         self.assertEqual(self.due(), ["sites", "fuzz"])
 
     def test_a_failure_or_another_command_is_no_pass(self):
@@ -287,23 +304,22 @@ class GateTests(RepositoryTests):
         self.evidence.steps = [step]
         self.assertFalse(self.evidence.run(step))
         self.assertEqual(self.due(), ["sites"])
-        self.assertIn("has not passed**", self.page())
-        self.assertIn("| **failed**: 7 faults could not run |", self.page())
+        self.assertIn("has not passed on", self.page())
+        self.assertIn("- `sites`: **failed**: 7 faults could not run\n", self.page())
 
     def test_a_commit_that_the_clone_lacks_is_no_pass(self):
         self.passes("sites")
         attempt = results.read(self.root / RESULTS)[0]._replace(commit="0123456789ab")
         self.write({RESULTS: json.dumps(attempt._asdict()) + "\n"})
-        self.assertIn("| passed; **due again** | `01234567`† |", self.page())
+        self.assertIn("sites", self.due())
+        self.assertIn("| unknown | 1 | 0 |", self.page())
 
     def test_only_its_own_files_make_another_step_due(self):
         self.passes("fuzz")
-        tested = head(self.root)[:8]
         self.commit({"Sources/a.swift": "2"})
         self.assertNotIn("fuzz", self.due())
-        self.assertIn(f"| passed | `{tested}`† |", self.page())
         self.commit({"Plugins/a.swift": ""})
-        self.assertIn(f"| passed; **due again** | `{tested}`† |", self.page())
+        self.assertIn("fuzz", self.due())
 
     def test_a_late_repair_is_named_with_its_steps(self):
         frozen = head(self.root)[:8]
@@ -311,14 +327,13 @@ class GateTests(RepositoryTests):
         repair = self.repair("2", self.other)
         self.assertEqual(self.due(), [*AFTER_ANY_REPAIR, "fuzz"])
         self.passes(*AFTER_ANY_REPAIR)
-        self.assertIn("has not passed**", self.page())
-        self.assertIn(f"| `{repair}` | t | no | `fuzz` |", self.page())
-        self.assertIn("still due after a repair: `fuzz`.", self.page())
+        self.assertIn("has not passed on", self.page())
+        self.assertEqual(self.due(), ["fuzz"])
         self.passes("fuzz")
-        self.assertIn("still due after a repair: none.", self.page())
-        self.assertIn(f"has passed on the product of commit `{frozen}` and one late repair.**", self.page())
+        self.assertIn(f"has passed on the product of commit `{frozen}` and one late repair.**", self.summary())
+        self.assertIn("has passed, but only 3 of its 10 steps ran on the present product.**", self.page())
         self.passes(*self.core)
-        self.assertIn(f"has passed on one product commit**, `{repair}`", self.page())
+        self.assertIn(f"has passed on one product commit**, `{repair}`", self.summary())
 
     def test_a_repair_that_guards_data_needs_the_faults_and_a_soak(self):
         self.passes(*self.core, "fuzz")
@@ -326,7 +341,7 @@ class GateTests(RepositoryTests):
         self.repair("3")
         self.assertEqual(self.due(), [*AFTER_ANY_REPAIR, *AFTER_A_REPAIR_THAT_GUARDS_DATA])
         self.passes(*self.due())
-        self.assertIn(" and 2 late repairs.**", self.page())
+        self.assertIn(" and 2 late repairs.**", self.summary())
 
     def test_a_repair_does_not_cover_a_change_without_a_name(self):
         self.passes(*self.core, "fuzz")
@@ -336,7 +351,7 @@ class GateTests(RepositoryTests):
         self.passes(*self.core)
         self.commit({"Sources/b.swift": "2"})
         self.assertEqual(self.due(), list(self.core))
-        self.assertNotIn("Late repairs", self.page())
+        self.assertEqual(self.evidence.gate().repairs, [])
 
     def test_a_claim_shows_the_state_of_its_steps(self):
         def shown():
@@ -375,27 +390,21 @@ class GateTests(RepositoryTests):
         failed, again, none, repaired, later = self.seeds(self.other, ["bad", "bad", "typo", "good", "good"])
         self.assertEqual([again, none, repaired], [failed, None, failed])
         self.assertNotEqual(later, failed)
-        self.assertIn(f"| Fuzz (seeds {later}) |", self.page())
 
     def test_the_first_seeds_are_new_after_each_repair(self):
         failed, again, repaired = self.seeds(self.core["seeds-first"], ["bad", "bad", "good"])
         self.assertEqual(again, failed)
         self.assertNotEqual(repaired, failed)
 
-    def test_tests_and_faults_count_once(self):
+    def test_tests_and_faults_are_recorded(self):
         tests = ('✔ Test "a" passed after 1 s.\n✔ Test "b" with 3 test cases passed after 1 s.\n' * 2
                  + "✔ Test run with 2 tests passed after 1 s.\n✘ Test c() failed after 1 s.\n")
-        for name, output in (
-                ("short", tests), ("sites", tests),
-                ("faults-zookeeper-hosts", "PASSED a, 1 ms\nPASSED b-1.5, 1 ms\nPASSED c, 1 ms\nMEASURED d, 1 ms\n"
-                                           "3 of 4 faults ran in a synchronous mode\n"),
-                ("faults-zookeeper-store", "PASSED a, 1 ms\nFAILED c, 1 ms\nFAILED at the end: no, never\n"
-                                           "0 of 2 faults ran in a synchronous mode\n")):
-            self.evidence.record(self.core[name], results.PASSED, head(self.root), output=output)
-        for text in ("long suite: 2\n", "real clusters: 2\n", "faults that failed: 1\n", "only measured: 1\n",
-                     "all stores: 6\n", "synchronous mode: 3 of 6 (50%)\n"):
-            self.assertIn(text, self.page())
-        self.assertNotIn("whose result does not", self.page())
+        faults = ("PASSED b-1.5, 1 ms\nFAILED c, 1 ms\nMEASURED d, 1 ms\nFAILED at the end: no, never\n"
+                  "2 of 3 faults ran in a synchronous mode\n")
+        self.evidence.record(self.other, results.PASSED, head(self.root), output=tests + faults)
+        expected = {"distinct tests": 2, "passed faults": ["b-1.5"], "failed faults": ["c"], "measured faults": ["d"],
+                    "injected faults": 3, "synchronous faults": 2, "faults with a known mode": 3}
+        self.assertEqual({name: self.last_figures()[name] for name in expected}, expected)
 
     def test_a_failure_keeps_its_reason(self):
         summary = "noise\nWhat failed:\nFAILED kill-host\n    see /var/tmp/x/agent.log and http://cache/a, and/or b\n"
@@ -406,15 +415,6 @@ class GateTests(RepositoryTests):
                 ("seq 100; false", [str(number) for number in range(89, 101)]), ("seq 100", None)):
             self.evidence.run(Step("flaky", "Flaky", command))
             self.assertEqual(results.read(self.root / RESULTS)[-1].figures.get("what failed"), expected)
-
-    def test_old_results_get_no_figures_that_they_lack(self):
-        self.passes("short")
-        old = results.read(self.root / RESULTS)[0]._replace(figures={"tests": 57, "injected faults": 3})
-        self.write({RESULTS: json.dumps(old._asdict()) + "\n"})
-        for text in ("give its distinct tests: 1\n", "give the mode: 3\n", "name the fault: 3\n"):
-            self.assertIn(text, self.page())
-        for text in ("- Distinct", "in a synchronous mode:"):
-            self.assertNotIn(text, self.page())
 
 
 class SeedTests(unittest.TestCase):
