@@ -133,7 +133,7 @@ class Timings(unittest.TestCase):
         for current, is_requested, expected in (
             ({}, False, self.OWN),
             ({"takeover_after": "5s", "primary_start_timeout": 120}, True, {}),
-            ({"takeover_after": 0, "primary_start_timeout": 0}, False, {"primary_start_timeout": 15}),
+            ({"takeover_after": 0, "primary_start_timeout": 0}, False, {}),
             ({"primary_start_timeout": 15}, False, {}),
             ({"primary_start_timeout": 120}, True, {"takeover_after": "2s"}),
             ({"primary_start_timeout": 120, "synchronous_mode": False}, False, {"takeover_after": "2s"}),
@@ -143,7 +143,7 @@ class Timings(unittest.TestCase):
 
     def test_what_is_removed(self):
         for current, expected in ((self.OWN, list(self.OWN)), ({}, []),
-                                  ({"takeover_after": "5s", "primary_start_timeout": 0}, ["primary_start_timeout"]),
+                                  ({"takeover_after": "5s", "primary_start_timeout": 0}, []),
                                   ({"takeover_after": "2s", "primary_start_timeout": 120}, ["takeover_after"])):
             self.assertEqual(timings_to_remove(current, self.OWN), dict.fromkeys(expected), current)
 

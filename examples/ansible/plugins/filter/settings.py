@@ -4,13 +4,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-# What the playbook of release 0.3.0 has set.
-FORMER_TIMINGS = {"primary_start_timeout": 0}
 KERNEL_RETRANSMISSIONS = 15
-
-
-def is_among(name: str, value: Any, *tables: Mapping[str, Any]) -> bool:
-    return any(name in table and str(table[name]) == str(value) for table in tables)
 
 
 def timings_to_set(current: Mapping[str, Any], own: Mapping[str, Any], is_requested: bool) -> dict[str, Any]:
@@ -21,12 +15,11 @@ def timings_to_set(current: Mapping[str, Any], own: Mapping[str, Any], is_reques
     missing = [name for name in own if current.get(name) is None]
     is_synchronous = str(current.get("synchronous_mode")).lower() in ("quorum", "true", "on", "yes")
     are_new = is_requested or len(missing) == len(own) or not is_synchronous
-    return {name: value for name, value in own.items()
-            if are_new and name in missing or is_among(name, current.get(name), FORMER_TIMINGS)}
+    return {name: own[name] for name in missing if are_new}
 
 
 def timings_to_remove(current: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, None]:
-    return {name: None for name in own if is_among(name, current.get(name), own, FORMER_TIMINGS)}
+    return {name: None for name, value in own.items() if str(current.get(name)) == str(value)}
 
 
 def leaves(tree: Mapping[str, Any], path: str = "") -> Iterator[tuple[str, str]]:

@@ -39,7 +39,7 @@ matriarch_command: runuser -u postgres -- env -C / MATRIARCH_CONFIG_FILE={{ matr
 matriarch_wait: "{{ matriarch_command }} wait --timeout {{ matriarch_timeout }}"
 matriarch_leader: "{{ member_list.stdout | from_json | selectattr('Role', 'search', 'Leader') | map(attribute='Member') | first | default('') }}"
 
-# The hosts record this choice. Those of an earlier release have not, and keep their timings.
+# The hosts record this choice, so a cluster keeps its timings when the inventory names none.
 matriarch_is_fast: >-
   {{ matriarch_fast_failover | bool if matriarch_fast_failover is defined
      else true not in (matriarch_member_hosts + matriarch_store_hosts) | map('extract', hostvars, 'prepare_was_slow') | list }}
