@@ -18,6 +18,11 @@
   any_errors_fatal: true
   vars: *connection
   tasks:
+    - name: Check the pg_hba rules
+      ansible.builtin.import_role:
+        name: matriarch.postgresql.member
+        tasks_from: rules
+
     - name: Prepare a new archive
       ansible.builtin.include_role:
         name: matriarch.postgresql.member

@@ -29,6 +29,7 @@
       vars:
         reloaded: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | selectattr('member_reload', 'changed') | list }}"
 
+# Before a restart. Only new rules of the inventory have been tried, and not those of edit-config or of a file that a rule names.
 - name: Check that PostgreSQL accepts the pg_hba rules
   ansible.builtin.script: check-rules.sh
   changed_when: false

@@ -2,6 +2,9 @@
 - name: Install the packages
   ansible.builtin.import_tasks: install.yml
 
+- name: Check the pg_hba rules
+  ansible.builtin.import_tasks: rules.yml
+
 - name: Prepare the archive
   ansible.builtin.import_tasks: archive.yml
   when: matriarch_backup_directory | length > 0
