@@ -14,7 +14,7 @@ restapi:
   # cafile: /etc/matriarch/ca.crt
   # verify_client: optional
 
-# docs/tasks/stores.md lists the recommended etcd releases. Older releases can expire a lease too early.
+# docs/tasks/etcd.md lists the recommended etcd releases. Older releases can expire a lease too early.
 etcd3:
   # The members of the etcd cluster; members that join later are found automatically.
   hosts: [10.0.0.11:2379, 10.0.0.12:2379, 10.0.0.13:2379]
