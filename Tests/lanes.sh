@@ -51,6 +51,7 @@ run_part() {
     evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
     peer) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
+    reference) python3 -B "$ROOT/Tests/Campaigns/Reference/reference_test.py" ;;
     ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
     haproxy-reload) python3 -B "$ROOT/Tests/Campaigns/Clients/haproxy_reload_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
@@ -136,7 +137,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit final-checks judge peer evidence ansible-filters haproxy-reload demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit final-checks judge peer evidence reference ansible-filters haproxy-reload demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

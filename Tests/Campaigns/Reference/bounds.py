@@ -40,10 +40,10 @@ HELD_SWITCHOVER = Bound(3, "a switchover while a logical subscriber does not con
 REPLICA_RESTART = Bound(NOTHING, "a standby's agent, PostgreSQL or host restarts")
 ROUTINE = Bound(NOTHING, "a reload, a pause or a backup")
 
-# Disks are checked every 2 s (docs/tasks/stalls.md), and may be short of space for 10 s (docs/tasks/full-disk.md).
+# Disks are checked every 2 s, and may be short of space for 10 s (docs/reference/automatic-actions.md).
 CHECK = 2
 SHORTAGE = 10
-# An election waits 2 s for a member that does not respond (docs/concepts/elections.md).
+# An election waits 2 s for a member that does not respond (docs/reference/automatic-actions.md).
 ELECTION = 2 + HOST_LOST.seconds
 DISK_FULL = Bound(CHECK + SHORTAGE + 5, "the leader's disk is full")
 # `limits` adds primary_stall_timeout.
@@ -64,7 +64,7 @@ CAUTION = 600
 STORE_ELECTION = Bound(3, "the leader's host reboots, and ZooKeeper's leader runs on the same host")
 STORE_SILENCE = Bound(5, "the leader's host goes down, and ZooKeeper's leader runs on the same host")
 
-# What a path adds, by docs/tasks/load-balancers.md: to find the new primary, and to give up on a silent host.
+# What a path adds, by examples/clients/haproxy.cfg: to find the new primary, and to give up on a silent host.
 # libpq then spends its connect_timeout on that host once more.
 FINDING = {"direct": 0, "haproxy": 1, "pgbouncer": 1, "libpq": 1}
 GIVING_UP = {"direct": 0, "haproxy": 4, "pgbouncer": 4, "libpq": 8}

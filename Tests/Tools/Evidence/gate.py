@@ -39,9 +39,6 @@ class Gate:
     def is_present_product(self, commit):
         return self.digest(commit, PRODUCT) == self.digest(self.head, PRODUCT)
 
-    def subject(self, commit):
-        return git(self.root, "log", "-1", "--format=%s", commit).strip()
-
     @functools.cached_property
     def repairs(self):
         """The named repairs that lead to the present product without any other change of it, oldest first."""
