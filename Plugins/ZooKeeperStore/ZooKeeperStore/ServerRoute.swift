@@ -193,6 +193,7 @@
         /// are those of the announced servers, if any. Also updates ``reserve``. Blocks.
         func addresses() -> [ServerAddress] {
             let forwarder = state.withLock { $0.forwarder }
+            // The names are resolved one after another, so a lookup that hangs delays a new connection to any server.
             let configured = Self.resolve(servers)
             // A certificate has the name that the operator has configured, which may not be the announced one.
             let announced = Self.resolve(announced).map { target in

@@ -55,6 +55,8 @@ extension HAMachine {
         var attempt = Candidacy.Attempt(id: id, authorization: authorization)
         if let marker = authorization.marker {
             let writing = newID()
+            // If the agent dies now, the next one cannot tell from its records that the promotion did not happen. If
+            // another member is then promoted to the same number, this one can be copied needlessly.
             attempt.formerMarker = world.lineage.marker
             attempt.writing = writing
             world.lineage.mark(marker, isUsed: false)

@@ -173,6 +173,8 @@ package enum Objection: Hashable, Comparable, Sendable {
                 ", and another member has its address now. It may have been renamed, or it may still accept writes",
                 doubt: doubt, until: "all members respond and no primary runs")
         }
+        // Its member key went before the leader key, and the agents restarted in between. A standby's
+        // `primary_conninfo` may name another server, so the address is not taken from there.
         if world.memory.unfenced?.leader.connURL == nil {
             return verdict(
                 ", and may still accept writes", doubt: "its address is not known", until: "its agent responds")

@@ -23,6 +23,9 @@ enum VotingRules {
         // A candidate that has started since the store went back goes by what the store shows now.
         let states = [world.rememberedSync, world.isSynchronous ? world.view?.sync ?? SyncState() : SyncState()]
         // A deposed leader may be alive, so even a candidate that needs no votes leaves it first.
+        // A standby that loses the store just as failsafe mode ends, and misses the leader's message about that, leaves
+        // a healthy leader until it reaches the store again. If that leader has really failed, another standby needs
+        // this vote.
         guard states.contains(where: { $0.needsVote(of: world.me) }),
             world.isRunningStandby, !world.hasLetGo, world.job == nil, world.server.receiving.upstream != .some(nil)
         else { return nil }

@@ -73,6 +73,7 @@ extension HAMachine {
 
     mutating func strayTimelineSought(_ timeline: Timeline, isFound: Bool) {
         let before = world.strayTimeline
+        // Of several stray timelines, only the first is sought and reported.
         world.archive.note(stray: isFound ? timeline : nil)
         if world.strayTimeline != before, world.isRunningStandby, world.job == nil {
             world.server.noteNewSettings(jobRuns: false)

@@ -95,6 +95,8 @@ enum FollowRules {
         if let verdict = UnverifiedTimeline.diverged(world, leader, facts) { return verdict }
         if let verdict = ForkRules.stop(world, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
+        // In a standby cluster, a standby that stays ahead of a lagging leader for this long is taken for diverged, and
+        // is rewound or copied needlessly. The remote cluster is not asked whether it has that WAL.
         let isStuck = world.server.receiving.notStreamingSince.map { world.now - $0 >= divergencePatience } == true
         func isCertain(_ divergence: Divergence) -> Bool {
             switch divergence {

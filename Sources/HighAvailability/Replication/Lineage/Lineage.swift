@@ -155,6 +155,9 @@ package struct Lineage: Hashable, Sendable {
     /// A promotion by hand gets a number when its member has led on that timeline, and has recorded it.
     func revised(by promotions: PromotionRecords, me: String) -> PromotionMarker? {
         guard let marker, origin == .byHand else { return nil }
+        // The record is recognized by the member's name. If the member was renamed and `state_dir` has missed the
+        // record, it passes for a second promotion to that number. The standbys are then copied needlessly, and keep
+        // their old data.
         let record = promotions.records[marker.timeline]
         if let record, case .term = record.origin, record.leader == me, record.isMade {
             return PromotionMarker(timeline: marker.timeline, origin: record.origin)

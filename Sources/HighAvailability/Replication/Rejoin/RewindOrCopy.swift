@@ -94,6 +94,9 @@ enum RewindOrCopy {
     }
 
     private static func start(_ world: World, _ rule: RuleCode, _ facts: [Fact]) -> Verdict {
+        // After a crash, `pg_control` may not show a timeline from a promotion by hand that this standby has just
+        // followed. In a standby cluster it can then connect to the remote timeline with that number, and is copied a
+        // few seconds later. Starting every crashed standby without its upstream would delay them all.
         let upstream = world.wantedUpstream
         return Verdict(
             rule, .action, upstream.map { "starting as a standby of \($0.name)" } ?? "starting as a standby", facts,
@@ -113,6 +116,9 @@ enum RewindOrCopy {
                 "rejoin.waitCheckpoint", "diverged: waiting for the checkpoint of \(leader.name) after its promotion",
                 told + [Fact("leader_timeline", theirs)])
         }
+        // On PostgreSQL 15, pg_rewind finds nothing to do until a rewound standby leader has made a restartpoint on its
+        // new timeline. The agent neither requests nor awaits that, so such a leader's diverged standbys often end up
+        // here.
         if world.rejoin.rewoundTo == leader.fence {
             return clone(world, "rewinding did not help: \(why)", facts)
         }

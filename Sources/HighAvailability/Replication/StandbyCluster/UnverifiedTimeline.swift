@@ -106,6 +106,9 @@ extension World {
     var mayBeLedByTwin: Bool {
         guard let timeline = remoteTimeline, isLedByOther, let name = view?.leader?.name else { return false }
         // The leader's REST API may be unreachable.
+        // Both timelines can have the same history, so only the leader's word counts. Patroni, or a leader that has
+        // lost `state_dir`, gives it only once it streams from the remote cluster. Until then this standby has no
+        // upstream.
         if view?.member(name)?.remoteTimeline == timeline { return false }
         let isPrimary = [peers[name]?.role, view?.member(name)?.role].contains(.primary)
         return (isPrimary && leaderTimeline == timeline || isDisowned(timeline)) && !hasFromRemote(timeline, name)
@@ -119,6 +122,9 @@ extension World {
         guard let sample, lineage.origin(of: timeline) != .byHand else { return false }
         let receiving = server.receiving
         // An agent that has started in a pause has not chosen the upstream, and keeps the one that works.
+        // In a pause, a standby whose agent has missed where its timeline came from can stay without an upstream until
+        // the resume. A paused agent would not disconnect it if the leader turned out to have another timeline with
+        // that number.
         if isPaused, receiving.upstream == nil, sample.receiver?.status == "streaming" { return true }
         if FollowRules.isSame(receiving.upstream, target),
             target.remote != nil || sample.receiver?.status == "streaming"
