@@ -129,6 +129,21 @@ extension Place {
         await place.playground.remove()
     }
 
+    @Test("Recovery passes a gap in the archive only with a complete segment of its backup")
+    func gap() async throws {
+        let place = try Place()
+        try place.queue(1...4)
+        let directory = place.backlog.directory
+        try directory.push(place.path(4), archived(4), of: 77)
+        // A recycled file is no proof that its predecessor is complete.
+        rename(place.path(4), place.path(3))
+        let target = place.data + "/pg_wal/RECOVERYXLOG"
+        #expect(try !directory.fetch(archived(1), to: target, of: 77))
+        #expect(throws: PluginFailure.self) { try directory.fetch(archived(2), to: target, of: 77) }
+        #expect(throws: PluginFailure.self) { try directory.fetch(archived(1), to: place.data + "/pg_wal/x", of: 77) }
+        await place.playground.remove()
+    }
+
     @Test("Two archives keep their receipts apart")
     func twoArchives() async throws {
         let place = try Place()

@@ -86,7 +86,9 @@ struct ArchiveDirectory: Sendable {
                     "there is no \(cluster), where the WAL of this cluster would be: is the disk mounted, and is scope "
                         + "the name of the cluster that wrote it?")
             }
-            guard let later = try later(than: name, in: cluster) else { return false }
+            guard let later = try later(than: name, in: cluster), !Self.isComplete(name, beside: path) else {
+                return false
+            }
             // It may have arrived in the meantime, just before the later one.
             guard try ByteSource.any(place, keys: form.keys) != nil else {
                 throw PluginFailure("\(name.text) is missing, although the archive has \(later)")
@@ -107,6 +109,19 @@ struct ArchiveDirectory: Sendable {
             throw PluginFailure("\(place) is damaged: it is not a WAL segment of \(size) bytes")
         }
         return try target.finish()
+    }
+
+    /// Whether a recovery finds all of this segment in its own `pg_wal`. A standby's backup can begin before the archive does.
+    /// The last segment of a backup does not count, because recovery would take its end for the end of the WAL.
+    private static func isComplete(_ name: ArchivedName, beside path: String) -> Bool {
+        func header(_ name: String) -> SegmentHeader? {
+            let file = path.dropLast("RECOVERYXLOG".count) + name
+            return (try? ByteSource(String(file))?.read(SegmentHeader.size)).flatMap { SegmentHeader($0) }
+        }
+        guard path.hasSuffix("/RECOVERYXLOG"), let own = header(name.text),
+            let segment = name.segment(size: own.segmentSize), own.start == segment.start, let next = segment.next
+        else { return false }
+        return header(next.name)?.start == next.start
     }
 
     /// A later segment of the same timeline: then this one is a gap, and not the end of the WAL.
