@@ -33,11 +33,11 @@ struct FailoverRiskTests {
         }
 
         func risks() throws -> [FailoverRisk] {
-            let guarded: JSONObject = ["fence": "guarded"]
-            let entries = [("pg1", "leader"), ("pg2", "replica")].map { name, role -> JSONValue in
-                [
+            let entries = [("pg1", "leader"), ("pg2", "replica")].map { (name: String, role: String) -> JSONValue in
+                let own: JSONObject = name == patroniMember ? [:] : ["fence": "guarded"]
+                return [
                     "name": .string(name), "role": .string(role), "tags": .object(name == "pg2" ? standbyTags : [:]),
-                    "x_matriarch": .object(name == patroniMember ? JSONObject() : guarded),
+                    "x_matriarch": .object(own),
                 ]
             }
             var report = try #require(ClusterReport(["members": .array(entries)] as JSONValue))
