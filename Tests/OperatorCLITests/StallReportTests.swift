@@ -52,7 +52,7 @@ import Testing
                 "state": "running", "role": "primary", "timeline": 1, "database_system_identifier": "7277",
                 "server_version": 150_018, "xlog": ["location": 67_108_960],
             ]
-            status["x_matriarch"] = .object(guarded.merging(own[number] ?? JSONObject()))
+            if !isPatroni { status["x_matriarch"] = .object(guarded.merging(own[number] ?? JSONObject())) }
             if number != 1 {
                 entry = entry.merging([
                     "role": "replica", "state": "streaming", "receive_lsn": "0/4000060", "receive_lag": 0,
