@@ -29,7 +29,7 @@ def rest_and_watch(options: argparse.Namespace, *hosts: Member) -> list[float]:
 
 def idle(options: argparse.Namespace) -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
-        modes: dict[str, bool | str] = {"asynchronous": False, "quorum mode": "quorum"}
+        modes: dict[str, bool | str] = {"asynchronous": False, "quorum mode, `takeover_after`": "quorum"}
         stands = [Stand(options, f"idle-{mode}", program, 3, {"synchronous_mode": mode})
                   for mode in modes.values() for program in (OURS, PATRONI)] + [Stand(options, "idle", BARE, 3)]
         figures = rest_and_watch(options, *create_all(*map(stack.enter_context, stands)))
