@@ -85,8 +85,7 @@ def slots(options: argparse.Namespace) -> Iterator[Row]:
             if host.sql(f"select bool_and(confirmed_flush_lsn >= '{position}') {own_slots}") != "t":
                 raise Failure(f"{host.cluster.program} has not advanced its copies")
     size = f"{count} logical slots"
-    yield Row("Standby with its PostgreSQL: processor", size, HOURLY, figures[0], PATRONI, figures[1], 0.5,
-              floor=figures[1] - figures[3], floor_is="Patroni's PostgreSQL alone, which decodes the WAL")
+    yield Row("Standby with its PostgreSQL: processor", size, HOURLY, figures[0], PATRONI, figures[1], 0.5)
     yield Row("Standby's agent: processor", size, HOURLY, figures[2], PATRONI, figures[3])
     # One session has counted the others.
     own, peer = (round(figure / 3600 * 2 * rounds) - 1 for figure in figures[4:])
