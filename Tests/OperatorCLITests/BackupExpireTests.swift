@@ -103,6 +103,9 @@ import WALArchive
         }
         #expect(room.objection(try status(at: 9000, free: 500)) != nil)
         #expect(room.objection(try status(at: 9500, free: 1000)) != nil)
+        // After a long silence, the measurement is newer than all earlier positions.
+        #expect((1...30).allSatisfy { _ in room.objection(nil) == nil })
+        #expect(room.objection(try status(at: 12_000, free: 500)) == nil)
     }
 
     @Test(arguments: [

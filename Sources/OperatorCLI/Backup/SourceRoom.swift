@@ -18,6 +18,7 @@ struct SourceRoom {
     mutating func objection(_ status: MemberReport?) -> String? {
         guard let position = status?.position, let free = status?.details?.freeForWAL else {
             silences += 1
+            recent = Array(recent.dropFirst())
             return hasOtherWay && silences >= 20 ? "its agent does not report the free space for WAL" : nil
         }
         silences = 0
