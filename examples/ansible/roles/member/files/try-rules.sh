@@ -17,7 +17,8 @@ cat >"$rules"
 
 "$bin/initdb" --no-sync --no-locale --auth=reject --wal-segsize=1 data >/dev/null
 "$bin/postgres" --single -j -D data -c hba_file="$rules" -c exit_on_error=on postgres >/dev/null <<SQL
-copy (select format('"%s": %s.', regexp_replace(line, '\s\S*=.*', ''), coalesce(error, 'invalid'))
+copy (select format('"%s": %s.', regexp_replace(line, '\s\S*=.*', ''),
+                    regexp_replace(coalesce(error, 'invalid'), '(name=value format|option name): .*', '\1'))
       from pg_hba_file_rules as rule,
            split_part(pg_read_file(coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file'))), chr(10), line_number) as line
       where type is null and coalesce(error, '') !~ '$excused') to '$scratch/errors'
