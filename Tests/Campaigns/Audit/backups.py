@@ -141,7 +141,9 @@ class BackedUp(Cluster):
         return {run["job"]: run for run in document.get("details", {}).get("archive", {}).get("jobs", [])}
 
     def metrics(self):
-        return self.wait_for_leader(90).request("GET", "/metrics")
+        status, text = self.wait_for_leader(90).ask("/metrics")
+        assert status == 200, f"/metrics: status {status}: {text}"
+        return text
 
     def command(self, *words):
         return self.wait_for_leader(90).matriarch(*words)[1]

@@ -147,6 +147,7 @@ def upgrade_collection():
         run = Run(command=f"export ANSIBLE_COLLECTIONS_SCAN_SYS_PATH=false\n{steps}")
     after = [host.run(unchanged) for host in MEMBERS]
     require(after == before, f"the members' files have changed: {run.report()}")
+    on_each(MEMBERS, lambda host: host.run("ss -ltn | grep ':2181 '"))
     require("the store's server restarted" not in run.report(), f"the summary is: {run.report()}")
     APPLICATION.run("test ! -e /etc/keepalived -a ! -e /etc/pgbouncer")
     return f"the cluster and the inventory of {release} work, and get no optional parts; {client.summary}"

@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import json
 import os
 import pathlib
 import shlex
@@ -50,6 +51,11 @@ class Host(Member):
 
     def ask(self, path, body=None, method=None, seconds=None, login=manual.OPERATOR):
         return super().ask(path, body, method, seconds, login)
+
+    def get(self, path, parse=json.loads, seconds=None):
+        """A malformed document fails the test."""
+        status, text = self.ask(path, seconds=seconds)
+        return parse(text) if status == 200 else None
 
     def _command(self, verb, *arguments):
         return ["bash", HERE / "hosts.sh", WORK, verb, str(self.number), *arguments]
