@@ -19,7 +19,7 @@ import Testing
             (UInt64(1)...20).map { WALSegment(LSN(high << 32 | $0 << 24), Timeline(1), size: 1 << 24).name }
         }
 
-        init() throws {
+        init(backupIn segment: UInt64 = 11) throws {
             playground = try Playground()
             cluster = ClusterDirectory(
                 identifier: "77", keys: [], wal: playground.path, backups: playground.path + "/backups")
@@ -29,7 +29,7 @@ import Testing
             for name in Self.names { try write(header, to: "\(name.prefix(16))/\(name)") }
             var backup = BaseBackup(name: "20260131T030000Z", systemIdentifier: "77")
             backup.finishedAt = backup.startedAt
-            backup.start = LSN(2 << 32 | 11 << 24 | 40)
+            backup.start = LSN(2 << 32 | segment << 24 | 40)
             try write(Array(BackupRecord.text(backup).utf8), to: "backups/\(backup.name)/backup.json")
         }
 
@@ -58,6 +58,12 @@ import Testing
         let flow = ArchiveFlow { start + .seconds(3 * (Place.names.count - place.left.count)) }
         #expect(try await place.remove(flow) == 51)
         #expect(place.left == Place.names.suffix(10) && !place.playground.exists("0000000100000000"))
+        await place.playground.remove()
+    }
+
+    @Test func `the newest segment stays, although the backup begins after it`() async throws {
+        let place = try Place(backupIn: 21)
+        #expect(try await place.remove() == 59 && place.left == Place.names.suffix(1))
         await place.playground.remove()
     }
 

@@ -23,6 +23,11 @@ extension ClusterDirectory {
             size = try flow.touching { segmentSize(names, in: path) }
         }
         guard let size else { return 0 }
+        // It stays even if the backup begins after it, because an archive without WAL looks like one that is not mounted.
+        var newest: String?
+        for directory in directories.reversed() where newest == nil {
+            newest = try list("\(path)/\(directory)").last { ArchivedName(file: $0)?.kind == .segment }
+        }
         func oldest() throws(PluginFailure) -> BaseBackup? {
             try flow.touching { () throws(PluginFailure) in try oldestBackup(context.logger) }
         }
@@ -31,7 +36,8 @@ extension ClusterDirectory {
         for directory in directories where Self.isUnneeded(directory + "00000000", size, before: first) {
             // A backup may have begun meanwhile, and one of a standby that lags begins early.
             guard let oldest = try oldest() else { break }
-            for file in try list("\(path)/\(directory)") where Self.isUnneeded(file, size, before: oldest) {
+            for file in try list("\(path)/\(directory)")
+            where file != newest && Self.isUnneeded(file, size, before: oldest) {
                 if isCancelled() { return count }
                 count += 1
                 if isDry { continue }
