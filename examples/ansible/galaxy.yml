@@ -1,7 +1,7 @@
 ---
 namespace: matriarch
 name: postgresql
-version: 0.5.0
+version: 0.6.0
 readme: README.md
 authors:
   - The Matriarch authors

@@ -2,6 +2,6 @@
 #ifndef CVERSION_H
 #define CVERSION_H
 
-#define MATRIARCH_VERSION "0.5.0"
+#define MATRIARCH_VERSION "0.6.0"
 
 #endif
