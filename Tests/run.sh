@@ -49,16 +49,18 @@
 #   --full           every fault on every store (well over an hour for each) instead of the short list
 #   --part NAME      every fault of one part: operators, processes, store, hosts or stalls
 #   --fault NAME     this one; may be repeated, and end in *
+#   --except NAME    not this one; likewise
 #   --rounds N       how often each is done
 #   --store NAME     zooKeeper (the default; with --full each in turn), etcd, consul or embedded; may be repeated
 #   --cluster NAME   playbook (the default): quorum mode, takeover_after, failsafe mode and a WAL archive, on a real disk.
-#                    A lost commit fails the run. Or patroni: Patroni's defaults, with asynchronous replication
+#                    A lost commit fails the run. Or patroni: Patroni's defaults, with asynchronous replication.
+#                    Or default: Matriarch's defaults, with quorum mode
 #   --ttl S          the lease's length (4)
 #   --synchronous M  synchronous_mode of all clusters: true or quorum. Then no fault may lose an acknowledged write
 #   --subscriber N   change the leader N times under a logical subscriber (PostgreSQL 17 or later), instead of the faults;
 #                    with --change KIND, --slot KIND, --seed N and --unmanaged
 #   --profile NAME   production: the clusters are as sites run them (Tests/Support/Profile/README.md), or plain.
-#                    The default is production, and plain with --cluster patroni
+#                    The default is production for the playbook's cluster, and otherwise plain
 #   --kerberos       ZooKeeper requires a Kerberos ticket
 #   --no-final-checks  leaves out the checks after the audit: bounded, back to normal and back in time
 #   --report DIR     where the report goes (.build/fault-report)
@@ -156,12 +158,12 @@ while (($#)); do
         campaign+=("$1")
         if [[ $1 == --list ]]; then lists=1; fi
         ;;
-    --fault | --part | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile | --cluster)
+    --fault | --except | --part | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile | --cluster)
         (($# > 1)) || fail_setup "$1 needs a value" 'See Tests/run.sh --help.'
         if [[ $1 == --report ]]; then report=$(realpath -m "$2"); else campaign+=("$1" "$2"); fi
         shift
         ;;
-    --fault=* | --part=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=* | --cluster=*) campaign+=("$1") ;;
+    --fault=* | --except=* | --part=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=* | --cluster=*) campaign+=("$1") ;;
     --report=*) report=$(realpath -m "${1#*=}") ;;
     *) options+=("$1") ;;
     esac
@@ -187,7 +189,7 @@ if [[ $selection != @(rules|pure|simulate) ]]; then
 fi
 case "$selection ${campaign[*]-} " in
 *' --profile'[\ =]'production '*) ensure_installed "${NEEDS_PROFILE[@]}" ;;
-*' --profile'[\ =]* | *' --cluster'[\ =]'patroni '* | *' --subscriber '* | *' --list '*) ;;
+*' --profile'[\ =]* | *' --cluster'[\ =]'patroni '* | *' --cluster'[\ =]'default '* | *' --subscriber '* | *' --list '*) ;;
 faults*) ensure_installed "${NEEDS_PROFILE[@]}" ;;
 esac
 # Without root there are no networks to cut.

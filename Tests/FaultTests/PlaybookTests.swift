@@ -63,6 +63,21 @@ import Testing
         #expect(plan == ClusterPlan(.zooKeeper))
     }
 
+    @Test func theDefaultClusterNamesNoModeAndMayLoseNoWrite() throws {
+        var plan = ClusterPlan(.zooKeeper)
+        let choice = try FaultCampaign.parse(["--cluster", "default"]).choice
+        RunSettings(choice, for: try fault("kill-host")).apply(to: &plan)
+        #expect(plan.modeLines.isEmpty && plan.dynamicLines.isEmpty && !plan.hasProfile)
+        #expect(try !record("kill-host", choice).mayLoseWrites)
+    }
+
+    @Test(arguments: [("kill-host", false, true), ("kill-host", true, false), ("switchover", false, false)])
+    func aDivergedMemberMayBeCopiedOnlyWithoutRewinds(name: String, rewinds: Bool, isJustified: Bool) throws {
+        let mark = RunRecord.Mark(
+            at: 0, member: "pg1", rule: "rejoin.clone", text: "", facts: #"{"leader_timeline":2}"#)
+        #expect(Cost.all(in: [mark], of: try fault(name), rewinds: rewinds).map(\.isJustified) == [isJustified])
+    }
+
     @Test func aFaultLacksOnlyTheSettingThatItNames() {
         for fault in Catalogue.all {
             let (settings, omitted) = (RunSettings(playbook, for: fault), fault.omission?.feature)

@@ -287,7 +287,9 @@ final class Campaign {
         if fault.group == .stall, record.lastTakeover != nil {
             record.failures.append("the standbys took over, so the leader's agent did not respond during the stall")
         }
-        record.costs = Cost.all(in: record.marks, of: fault, startTimeout: record.settings.primaryStartTimeout)
+        record.costs = Cost.all(
+            in: record.marks, of: fault, startTimeout: record.settings.primaryStartTimeout,
+            rewinds: record.settings.cluster != .default)
         record.notes += record.costs.filter(\.isJustified).map(\.text)
         record.failures += record.costs.filter { !$0.isJustified }.map(\.text)
         if fault.promise != .nothing, let complaint = record.judgement.complaint {

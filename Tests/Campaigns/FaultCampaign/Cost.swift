@@ -20,8 +20,12 @@ struct Cost: Sendable {
         "stall.ordered": .kill,
     ]
 
-    /// - Parameter startTimeout: `primary_start_timeout` in seconds, if the cluster has set it.
-    static func all(in marks: [RunRecord.Mark], of fault: Fault, startTimeout: Int? = nil) -> [Cost] {
+    /// - Parameters:
+    ///   - startTimeout: `primary_start_timeout` in seconds, if the cluster has set it.
+    ///   - rewinds: `use_pg_rewind`.
+    static func all(
+        in marks: [RunRecord.Mark], of fault: Fault, startTimeout: Int? = nil, rewinds: Bool = true
+    ) -> [Cost] {
         var kills = 0
         return marks.compactMap { mark in
             guard let kind = rules[mark.rule] else { return nil }
@@ -31,11 +35,12 @@ struct Cost: Sendable {
             let isOverdue =
                 fault.recoversLong && mark.rule == "primary.giveWay"
                 && startTimeout.map { mark.at >= Double($0) } == true
+            let replacesRewind = !rewinds && fault.group != .planned && mark.facts.contains("leader_timeline")
             // Any failover may leave a standby that has seen a lost commit.
             let isJustified =
                 kind == .kill
                 ? kills <= fault.allowedKills + (isOverdue ? 1 : 0)
-                : fault.needsCopy || mark.text.hasSuffix("could leave wrong hint bits")
+                : fault.needsCopy || replacesRewind || mark.text.hasSuffix("could leave wrong hint bits")
             return Cost(kind: kind, member: mark.member, cause: "\(mark.text) [\(mark.rule)]", isJustified: isJustified)
         }
     }

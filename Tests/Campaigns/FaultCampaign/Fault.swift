@@ -33,7 +33,7 @@ struct Fault: Sendable {
         }
     }
 
-    /// The whole catalogue takes well over an hour, so a release runs it in these parts.
+    /// The whole catalogue takes well over an hour, so it can run in these parts.
     enum Part: String, CaseIterable, Sendable {
         case operators, processes, store, hosts, stalls
     }

@@ -22,6 +22,9 @@ struct FaultCampaign: AsyncParsableCommand {
     @Option(help: "Every fault of this part of the catalogue.")
     var part: Fault.Part?
 
+    @Option(help: "Not this fault; may be repeated, and end in *.")
+    var except: [String] = []
+
     @Flag(help: "Print the catalogue and end.")
     var list = false
 
@@ -34,7 +37,7 @@ struct FaultCampaign: AsyncParsableCommand {
     @Option(help: "The lease's length in seconds.")
     var ttl = 4
 
-    @Option(help: "The clusters' settings: those of the Ansible playbook (the default), or Patroni's defaults.")
+    @Option(help: "The clusters' settings: the Ansible playbook's (unless given), Patroni's defaults, or ours.")
     var cluster: ClusterChoice.Kind?
 
     @Option(help: "synchronous_mode of all clusters: true or quorum. Then no fault may lose an acknowledged write.")
@@ -46,7 +49,7 @@ struct FaultCampaign: AsyncParsableCommand {
     @Option(
         help: """
             plain, or production for the settings, the archiver and the clients of Tests/Support/Profile. Default: \
-            production, with --cluster patroni plain.
+            production with the playbook's cluster, otherwise plain.
             """)
     var profile: String?
 
@@ -85,8 +88,8 @@ struct FaultCampaign: AsyncParsableCommand {
         if profile == "production", subscriber.changes != nil {
             throw ValidationError("--subscriber cannot be combined with --profile production")
         }
-        if cluster == .playbook, subscriber.changes != nil {
-            throw ValidationError("--subscriber cannot be combined with --cluster playbook")
+        if let cluster, cluster != .patroni, subscriber.changes != nil {
+            throw ValidationError("--subscriber cannot be combined with --cluster \(cluster.rawValue)")
         }
         if let synchronous, !["true", "quorum"].contains(synchronous) {
             throw ValidationError("--synchronous must be true or quorum")
@@ -95,9 +98,10 @@ struct FaultCampaign: AsyncParsableCommand {
 
     func run() async throws {
         let chosen = try part.map(Catalogue.faults(of:)) ?? (names.isEmpty ? nil : Catalogue.named(names))
-        let faults = chosen ?? (full ? Catalogue.all : Catalogue.short)
+        let omitted = try Catalogue.named(except).map(\.name)
+        let faults = (chosen ?? (full ? Catalogue.all : Catalogue.short)).filter { !omitted.contains($0.name) }
         if list {
-            for fault in chosen ?? Catalogue.all {
+            for fault in chosen ?? Catalogue.all where !omitted.contains(fault.name) {
                 print("\(fault.isShort ? "*" : " ") \(fault.name): \(fault.title)")
                 if choice.kind == .playbook, let omission = fault.omission { print("      \(omission.text)") }
             }

@@ -8,6 +8,8 @@ struct ClusterChoice: Sendable {
         case playbook
         /// Patroni's defaults: asynchronous replication, without failsafe mode or an archive.
         case patroni
+        /// No settings but the times: quorum mode, without `use_pg_rewind`, failsafe mode or an archive.
+        case `default`
     }
 
     var kind: Kind
@@ -43,6 +45,9 @@ struct RunSettings: Hashable, Sendable {
         // A small disk has no room for the profile's WAL, and the hanging archive has a command of its own.
         hasProfile = choice.hasProfile && fault.setting != .smallDisk && fault.setting != .archive
         if cluster == .playbook { takePlaybook(without: fault.omission?.feature) }
+        if cluster == .default, fault.omission?.feature != .synchronousMode {
+            synchronousMode = synchronousMode ?? "quorum"
+        }
         if hasProfile { archive = .pgBackRest }
         switch fault.setting {
         case .takeover:
@@ -71,6 +76,7 @@ struct RunSettings: Hashable, Sendable {
 
     func apply(to plan: inout ClusterPlan) {
         plan.synchronousMode = synchronousMode ?? "false"
+        plan.usesDefaults = cluster == .default
         // `failsafe_majority` turns the mode on by itself, but the playbook would have set both.
         plan.hasFailsafe = failsafe == .on || (failsafe == .majority && cluster == .playbook)
         if failsafe == .majority { plan.dynamicLines.append("    failsafe_majority: true") }

@@ -68,6 +68,8 @@ package struct ClusterPlan: Sendable, Hashable {
     package var hasFailsafe = false
     /// `synchronous_mode` in the dynamic configuration: `true`, `quorum`.
     package var synchronousMode = "false"
+    /// Whether the configuration leaves out `use_pg_rewind`, and the two modes where they have their default values.
+    package var usesDefaults = false
     /// Whether WAL is archived, by a command that hangs while the file `hang` is in the cluster's directory.
     package var archives = false
     /// Whether the members have the section `wal_archive`, with a directory that they share.
@@ -103,5 +105,16 @@ package struct ClusterPlan: Sendable, Hashable {
         self.store = store
         self.ttl = ttl
         self.ensemble = ensemble
+    }
+}
+
+extension ClusterPlan {
+    /// The part of the dynamic configuration that `usesDefaults` affects.
+    package var modeLines: [String] {
+        var lines: [String] = []
+        if hasFailsafe || !usesDefaults { lines.append("    failsafe_mode: \(hasFailsafe)") }
+        if synchronousMode != "quorum" || !usesDefaults { lines.append("    synchronous_mode: \(synchronousMode)") }
+        if !usesDefaults { lines += ["    postgresql:", "      use_pg_rewind: true"] }
+        return lines
     }
 }

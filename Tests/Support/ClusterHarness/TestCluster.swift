@@ -280,11 +280,7 @@ package final class TestCluster {
                 ttl: \(ttl)
                 loop_wait: \(plan.loopWait)
                 retry_timeout: \(plan.retryTimeout)
-                failsafe_mode: \(plan.hasFailsafe)
-                synchronous_mode: \(plan.synchronousMode)
-                postgresql:
-                  use_pg_rewind: true
-            \(plan.dynamicLines.joined(separator: "\n"))
+            \((plan.modeLines + plan.dynamicLines).joined(separator: "\n"))
               initdb:
                 - encoding: UTF8
                 - data-checksums
