@@ -65,12 +65,11 @@
 #   --no-final-checks  leaves out the checks after the audit: bounded, back to normal and back in time
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
-#   MATRIARCH_PACKAGE=FILE in the environment takes the agent and its guard from that .deb, even if MATRIARCH_BIN is set
 #
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `short`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs
 # (without it, root upgrades Debian's PostgreSQL to its newest minor release);
-# MATRIARCH_BIN a directory with another build of the agent and its guard to test;
+# MATRIARCH_BIN a directory with another build of the agent and its guard to test, or MATRIARCH_PACKAGE a .deb, which wins;
 # MATRIARCH_LANES how many parts run side by side (three for each processor, or two with `long`; at most 12);
 # MATRIARCH_OVERLOAD_SECONDS how long the fault steady-overload lasts (600);
 # MATRIARCH_KEEP=1 keeps the directories of the system tests; MATRIARCH_ACCOUNT the account that runs PostgreSQL when this
@@ -300,13 +299,11 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     trap 'exit 130' INT TERM HUP
     chmod 755 "$stage"
     stage_programs "$programs" "$stage/bin"
-    if [[ $selection == faults && -n ${MATRIARCH_PACKAGE:-} ]]; then
-        MATRIARCH_BIN=$stage/package/usr/bin
-        dpkg-deb --extract "$MATRIARCH_PACKAGE" "$stage/package"
-        [[ -x $MATRIARCH_BIN/matriarch && -x $MATRIARCH_BIN/matriarch-guard ]] ||
-            fail_setup "$MATRIARCH_PACKAGE is not a package of Matriarch" 'Set MATRIARCH_PACKAGE to a .deb of examples/packages/build.sh.'
+    if [[ -n ${MATRIARCH_PACKAGE:-} ]]; then
+        stage_package "$stage/bin"
+    elif [[ -n ${MATRIARCH_BIN:-} ]]; then
+        install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"
     fi
-    if [[ -n ${MATRIARCH_BIN:-} ]]; then install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"; fi
     if [[ $zookeeper == 3.9 ]]; then
         use_zookeeper_39 "$stage/zookeeper" || fail_setup 'ZooKeeper 3.9 could not be fetched (see above)'
     fi

@@ -435,6 +435,15 @@ stage_programs() {
             'Is the directory on a file system mounted noexec? TMPDIR or --dir chooses another.'
 }
 
+# stage_package TO: as stage_programs, from the .deb that MATRIARCH_PACKAGE names.
+stage_package() {
+    mkdir -p "$1"
+    dpkg-deb --extract "$MATRIARCH_PACKAGE" "$1/package" ||
+        fail_setup "$MATRIARCH_PACKAGE is not a package" 'Set MATRIARCH_PACKAGE to a .deb of examples/packages/build.sh.'
+    stage_programs "$1/package/usr/bin" "$1"
+    rm -r "$1/package"
+}
+
 # Installs Python packages into a virtual environment, unless it has them: ensure_python_tools DIRECTORY REQUIREMENTS PROGRAM.
 # PROGRAM is one of their commands. If it no longer runs, as after an update of Python, the environment is made again.
 ensure_python_tools() {

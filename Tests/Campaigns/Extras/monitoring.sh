@@ -21,11 +21,7 @@ ensure_account
 copy=$(mktemp -d)
 (cd "$ROOT" && cp -r --parents docs/tasks/monitoring.md examples/{monitoring,ansible/roles/prepare/files} \
     Tests/{Campaigns/Extras,Support/Python} "$copy")
-if [[ -z ${MATRIARCH_BIN:-} ]]; then
-    dpkg-deb --extract "$MATRIARCH_PACKAGE" "$copy/package"
-    MATRIARCH_BIN=$copy/package/usr/bin
-fi
-stage_programs "$MATRIARCH_BIN" "$copy/bin"
+if [[ -n ${MATRIARCH_BIN:-} ]]; then stage_programs "$MATRIARCH_BIN" "$copy/bin"; else stage_package "$copy/bin"; fi
 chmod -R a+rX "$copy"
 install -d -o "$MATRIARCH_ACCOUNT" "$copy/work"
 unshare --net --pid --fork --kill-child --mount-proc bash "${BASH_SOURCE[0]}" --inside "$copy" || {

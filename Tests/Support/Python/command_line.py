@@ -36,7 +36,7 @@ def parse_with_common_options(parser):
     add, variable = parser.add_argument, os.environ.get
     add("--bin", type=path, default=variable("MATRIARCH_BIN"), metavar="DIR", help="has matriarch and matriarch-guard")
     add("--pg-bin", type=path, default=variable("MATRIARCH_PG_BIN"), metavar="DIR", help="has PostgreSQL's programs")
-    add("--seed", type=int, default=random.randrange(10 ** 6))
+    add("--seed", type=int, default=variable("MATRIARCH_FIRST_SEED") or random.randrange(10 ** 6))
     add("--account", default=variable("MATRIARCH_ACCOUNT", "matriarch"), help="the user that runs the cluster")
     add("--dir", type=path, help="where the clusters are created (default: TMPDIR)")
     add("--logs", type=path, default=ROOT / ".build/audit-logs", metavar="DIR",

@@ -16,10 +16,10 @@ begin_campaign() {
 }
 
 # prepare_programs DIRECTORY: sets `stage` to a copy of the programs that the account can run, which lasts until the
-# script ends. If DIRECTORY is the empty string, it builds them.
+# script ends. If DIRECTORY is the empty string, it takes those of MATRIARCH_PACKAGE, or builds them.
 prepare_programs() {
     local programs=$1
-    if [[ -z $programs ]]; then
+    if [[ -z $programs${MATRIARCH_PACKAGE:-} ]]; then
         ensure_swift
         ensure_installed "${NEEDS_TO_BUILD[@]}"
         heartbeat 'building' build_debug || fail_setup 'the build failed (see above)'
@@ -27,5 +27,5 @@ prepare_programs() {
     fi
     stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
     trap 'rm -rf "$stage"' EXIT
-    stage_programs "$programs" "$stage"
+    if [[ -n $programs ]]; then stage_programs "$programs" "$stage"; else stage_package "$stage"; fi
 }
