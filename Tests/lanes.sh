@@ -48,7 +48,7 @@ run_part() {
         ;;
     final-checks) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Audit/final_checks_test.py" ;;
     audit) python3 -B "$ROOT/Tests/Campaigns/Audit/audit_test.py" ;;
-    evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
+    gate) python3 -B "$ROOT/Tests/Tools/Gate/gate_test.py" ;;
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
     peer) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
     reference) python3 -B "$ROOT/Tests/Campaigns/Reference/reference_test.py" ;;
@@ -137,7 +137,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit final-checks judge peer evidence reference ansible-filters haproxy-reload demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit final-checks judge peer gate reference ansible-filters haproxy-reload demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

@@ -5,7 +5,7 @@
 #   Tests/run.sh rules [--filter RE]
 #   Tests/run.sh planted [--only NAME...] [--check] ...                 (Tests/run.sh planted --help)
 #   Tests/run.sh lint
-#   Tests/run.sh evidence [--core | --only STEP...] [--list]            (Tests/run.sh evidence --help)
+#   Tests/run.sh gate [STEP...] [--list] ...                            (Tests/run.sh gate --help)
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
@@ -108,7 +108,7 @@ sites) exec bash "$ROOT/Tests/Campaigns/Sites/sites.sh" "${@:2}" ;;
 benchmark) exec bash "$ROOT/Tests/Campaigns/Benchmarks/benchmark.sh" "${@:2}" ;;
 peer) exec bash "$ROOT/Tests/Campaigns/Peer/peer.sh" "${@:2}" ;;
 audit | archive | crashes | backups | bounded | normal | reverts | exchange) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
-evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;
+gate) exec python3 -B "$ROOT/Tests/Tools/Gate/gate.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Campaigns/Fuzzing/fuzz.sh" "${@:2}" ;;
 planted) exec python3 -B "$ROOT/Tests/Campaigns/Mutations/mutate.py" "${@:2}" ;;
 lint) exec bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;

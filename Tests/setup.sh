@@ -360,7 +360,7 @@ ensure_newest_postgres() {
     ensure_installed 'postgresql-15|! is_outdated postgresql-15'
 }
 
-# Prints the release of the programs in a directory, in the form that the evidence records.
+# Prints the release of the programs in a directory, in the form that the gate records.
 announce_postgres() { say "PostgreSQL $("$1/postgres" --version | cut -d' ' -f3) ($1)"; }
 
 ensure_swift() {

@@ -56,10 +56,10 @@ jobs:
           persist-credentials: false
       - id: list
         run: |
-          names=$(Tests/run.sh evidence --names)
+          names=$(Tests/run.sh gate --names)
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
-  # One job for each step of `Tests/run.sh evidence`, because a job may take six hours at most. Without the cache, it also
+  # One job for each step of `Tests/run.sh gate`, because a job may take six hours at most. Without the cache, it also
   # tests the newest releases of the dependencies. The simulator takes new seeds each night, which the step's log names.
   long:
     needs: list
@@ -86,12 +86,12 @@ jobs:
           STEP: ${{ matrix.step }}
         run: |
           git config --global --add safe.directory "$PWD"
-          Tests/run.sh evidence --again --only "$STEP"
+          Tests/run.sh gate --again "$STEP"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: evidence-${{ matrix.step }}
+          name: gate-${{ matrix.step }}
           include-hidden-files: true
           path: |
-            Tests/Tools/Evidence/results.jsonl
-            .build/evidence/logs
+            Tests/Tools/Gate/results.jsonl
+            .build/gate/logs

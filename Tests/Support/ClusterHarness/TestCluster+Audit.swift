@@ -24,7 +24,6 @@ extension TestCluster {
             command, account: environment.account, directory: directory, within: 600, environment: variables,
             input: script)
         try check(result.status == 0, "the audit has failed: \(result.output)")
-        // Tests/Tools/Evidence counts these lines.
         tell("The audit has passed.")
     }
 
