@@ -85,8 +85,6 @@ source "$ROOT/Tests/lanes.sh"
 
 STORES=(StoreTests PluginTests PostgresControlTests LeaseGuardTests AgentRuntimeTests)
 SYSTEM=(SystemTests)
-# What `upgrade` begins with while no release is tagged.
-LAST_RELEASE=7455a7db
 # Every other target with tests needs no server. Those that only compute keep every thread of Swift's for a minute, and
 # have a process of their own: the rest have clocks and connections, and would be late through no fault of theirs. For
 # the same reason those run one at a time.
@@ -319,33 +317,13 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     # Only root changes the account; anybody else runs the cluster as himself.
     if ((EUID == 0)); then export MATRIARCH_ACCOUNT; else unset MATRIARCH_ACCOUNT; fi
 fi
-# The previous release, from git's history, built once.
-build_previous() {
-    local ref=${previous:-$(git describe --tags --abbrev=0 HEAD^ 2>/dev/null || echo "$LAST_RELEASE")} commit place product
-    commit=$(git rev-parse --verify --quiet "$ref^{commit}") ||
-        fail_setup "git does not know $ref" 'Name the previous release: Tests/run.sh upgrade REF. A shallow clone lacks it.'
-    place=$ROOT/.build-previous/$commit
-    if [[ ! -e $place/built ]]; then
-        say "Building the previous release ($ref) into .build-previous"
-        rm -rf "$place"
-        mkdir -p "$place"
-        git archive "$commit" | tar -x -C "$place" || fail_setup "$ref could not be unpacked into $place"
-        # The same versions of what it depends on, where they are known.
-        if [[ -e Package.resolved ]]; then cp Package.resolved "$place/"; fi
-        for product in matriarch matriarch-guard; do
-            ROOT=$place heartbeat "building $product of $ref" build_debug --product "$product" ||
-                fail_setup "$ref could not be built (see above)"
-        done
-        touch "$place/built"
-    fi
-    stage_programs "$("${SWIFT_BUILD[@]}" --package-path "$place" --show-bin-path)" "$stage/previous"
-    export MATRIARCH_PREVIOUS_BIN=$stage/previous
-}
 if [[ $selection == upgrade && -z ${previous:-} && -n ${MATRIARCH_PREVIOUS_BIN:-} ]]; then
     stage_programs "$MATRIARCH_PREVIOUS_BIN" "$stage/previous"
     export MATRIARCH_PREVIOUS_BIN=$stage/previous
 elif [[ $selection == upgrade ]]; then
-    build_previous
+    build_previous "$previous"
+    stage_programs "$previous_programs" "$stage/previous"
+    export MATRIARCH_PREVIOUS_BIN=$stage/previous
 fi
 # A stock Patroni, to be a member beside ours, and its patronictl.
 if [[ $selection == system || $selection == all ]]; then

@@ -444,6 +444,31 @@ stage_package() {
     rm -r "$1/package"
 }
 
+# The previous release while none is tagged.
+LAST_RELEASE=7455a7db
+
+# The previous release, from git's history, built once: build_previous [REF]. Sets `previous_programs` to their directory.
+build_previous() {
+    local ref=${1:-$(git -C "$ROOT" describe --tags --abbrev=0 HEAD^ 2>/dev/null || echo "$LAST_RELEASE")} commit place product
+    commit=$(git -C "$ROOT" rev-parse --verify --quiet "$ref^{commit}") ||
+        fail_setup "git does not know $ref" 'Name the previous release: Tests/run.sh upgrade REF. A shallow clone lacks it.'
+    place=$ROOT/.build-previous/$commit
+    if [[ ! -e $place/built ]]; then
+        say "Building the previous release ($ref) into .build-previous"
+        rm -rf "$place"
+        mkdir -p "$place"
+        git -C "$ROOT" archive "$commit" | tar -x -C "$place" || fail_setup "$ref could not be unpacked into $place"
+        # The same versions of what it depends on, where they are known.
+        if [[ -e $ROOT/Package.resolved ]]; then cp "$ROOT/Package.resolved" "$place/"; fi
+        for product in matriarch matriarch-guard; do
+            ROOT=$place heartbeat "building $product of $ref" build_debug --product "$product" ||
+                fail_setup "$ref could not be built (see above)"
+        done
+        touch "$place/built"
+    fi
+    previous_programs=$("${SWIFT_BUILD[@]}" --package-path "$place" --show-bin-path)
+}
+
 # Installs Python packages into a virtual environment, unless it has them: ensure_python_tools DIRECTORY REQUIREMENTS PROGRAM.
 # PROGRAM is one of their commands. If it no longer runs, as after an update of Python, the environment is made again.
 ensure_python_tools() {
