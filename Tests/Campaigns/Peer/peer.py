@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Applies faults to clusters of Matriarch, and fails where they do a harm that Patroni does not.
+"""Applies faults to clusters of Matriarch, and fails where they do a harm that Patroni or the last release does not.
 
 MATRIARCH_PACKAGE names a .deb with the programs, or MATRIARCH_BIN their directory. Otherwise they are built.
-Exit status: 0 if all faults pass, 1 if one fails, 2 if the arguments are wrong or Patroni's results are stale.
+For --record release, MATRIARCH_PREVIOUS_BIN names the last release's directory. Otherwise it is built from git.
+Exit status: 0 if all faults pass, 1 if one fails, 2 if the arguments are wrong or a peer's results are stale.
 """
 
 import argparse
@@ -19,10 +20,11 @@ import time
 import harms
 import machine
 import records
-from catalogue import FAULTS
 from command_line import select
 from hosts import PeerCluster
 from machine import Failure
+from planned import OPERATIONS, SlotTrial
+from records import PATRONI, PEERS, RELEASE
 from trial import Trial
 
 # Starting a cluster takes the processors for some seconds. The rest of a trial is mostly waiting.
@@ -33,11 +35,12 @@ def parse():
     parser = argparse.ArgumentParser(prog="Tests/run.sh peer", description=__doc__)
     add = parser.add_argument
     add("--only", action="append", metavar="NAME", help="may be repeated, and have *")
-    add("--list", action="store_true", help="print the faults with Patroni's outcomes")
-    add("--record", action="store_true", help="run Patroni instead, where its results are missing or stale")
+    add("--list", action="store_true", help="print the faults with the peers' outcomes")
+    add("--record", nargs="?", const=PATRONI.key, choices=PEERS,
+        help="run this peer instead (default: patroni), where its results are missing or stale")
     add("--again", action="store_true", help="with --record: also where they are not")
     add("--clusters", type=int, default=12, metavar="N", help="how many run side by side (default: 12)")
-    add("--logs", type=pathlib.Path, default=records.HERE.parents[2] / ".build/peer-logs", metavar="DIR",
+    add("--logs", type=pathlib.Path, default=records.ROOT / ".build/peer-logs", metavar="DIR",
         help="default: .build/peer-logs")
     # peer.sh sets these, except for --trial, with which this program calls itself.
     for name in ("--bin", "--pg-bin", "--patroni"):
@@ -45,8 +48,8 @@ def parse():
     for name in ("--account", "--trial"):
         add(name, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.faults = select(FAULTS.values(), options.only)
-    options.logs = options.logs.resolve() / ("patroni" if options.record else "matriarch")
+    options.faults = select(PEERS.get(options.record, RELEASE).faults.values(), options.only)
+    options.logs = options.logs.resolve() / (options.record or "matriarch")
     return options
 
 
@@ -58,13 +61,14 @@ class OpenCluster(PeerCluster):
 
 def run_trial(options):
     """Runs as process 1 of new namespaces, with which all hosts, networks and mounts end. Prints the outcome."""
-    fault = FAULTS[options.trial]
-    command = [options.patroni] if options.record else [options.bin / "matriarch", "run"]
-    # Both agents get the mode that Patroni has by default.
+    fault = RELEASE.faults[options.trial]
+    command = [options.patroni] if options.patroni else [options.bin / "matriarch", "run"]
+    # Unless the fault has a mode, all agents get the one that Patroni has by default.
     setup = dataclasses.replace(fault.setup, dynamic={"synchronous_mode": False} | fault.setup.dynamic)
     cluster = OpenCluster(options, command, setup)
+    kind = SlotTrial if fault.name in OPERATIONS else Trial
     try:
-        print(json.dumps(Trial(cluster).run(lambda trial: fault.act(trial, *fault.arguments))))
+        print(json.dumps(kind(cluster).run(lambda trial: fault.act(trial, *fault.arguments))))
     finally:
         machine.remove(options.logs / fault.name)
         cluster.keep_logs(options.logs / fault.name)
@@ -89,31 +93,42 @@ def outcomes(options, faults):
         yield trial.result()
 
 
-def record(options, faults, postgresql):
+def record(options, peer, faults, postgresql):
     """Yields the name, a summary and the complaints of each fault, as `compare` does."""
-    version = machine.run([options.patroni, "--version"])[1].split()[-1]
-    if version != records.PATRONI_VERSION:
-        raise Failure(f"{options.patroni} is {version}. Install {records.PATRONI_VERSION}, or change PATRONI_VERSION")
-    conditions = {fault.name: records.conditions(fault) for fault in faults}
-    records.save(records.load(), FAULTS)
+    command = [options.patroni, "--version"] if options.patroni else [options.bin / "matriarch", "version"]
+    if peer.version not in (version := machine.run(command)[1]).split():
+        raise Failure(f"the records are for {peer.version}, but {command[0]} is {version.strip()}")
+    conditions = {fault.name: records.conditions(peer, fault) for fault in faults}
+    records.save(peer, records.load(peer))
     for fault, outcome in outcomes(options, faults):
         if isinstance(outcome, Failure):
             yield fault.name, "no outcome", [outcome]
             continue
         line = {"fault": fault.name, **conditions[fault.name], "postgresql": postgresql, "harms": outcome}
-        records.save(records.load() | {fault.name: line}, FAULTS)
-        yield fault.name, f"Patroni: {harms.describe(outcome)}", []
+        records.save(peer, records.load(peer) | {fault.name: line})
+        yield fault.name, f"{peer.name}: {harms.describe(outcome)}", []
+
+
+def peers_of(fault):
+    return [peer for peer in PEERS.values() if fault.name in peer.faults]
+
+
+def recorded(fault, known):
+    """What each peer does, in words."""
+    return ". ".join(f"{peer.name}: " + ("stale" if records.is_stale(peer, fault, known[peer.key])
+                                         else harms.describe(known[peer.key][fault.name]["harms"]))
+                     for peer in peers_of(fault))
 
 
 def compare(options, known):
-    excuses = harms.read_excuses(harms.MANUAL.read_text(), FAULTS)
+    excuses = {key: harms.read_excuses(peer) for key, peer in PEERS.items()}
     for fault, ours in outcomes(options, options.faults):
         if isinstance(ours, Failure):
             yield fault.name, "no outcome", [ours]
             continue
-        patronis = known[fault.name]["harms"]
-        summary = f"Matriarch: {harms.describe(ours)}. Patroni: {harms.describe(patronis)}"
-        yield fault.name, summary, harms.complaints(fault, ours, patronis, excuses)
+        yield fault.name, f"Matriarch: {harms.describe(ours)}. {recorded(fault, known)}", [
+            complaint for peer in peers_of(fault) for complaint in
+            harms.complaints(peer, fault, ours, known[peer.key][fault.name]["harms"], excuses[peer.key])]
 
 
 def report(verdicts, logs):
@@ -128,12 +143,11 @@ def report(verdicts, logs):
 
 
 def main():
-    options, known = parse(), records.load()
+    options, known = parse(), {key: records.load(peer) for key, peer in PEERS.items()}
     sys.stdout.reconfigure(line_buffering=True)
     if options.list:
         for fault in options.faults:
-            is_stale = records.is_stale(fault, known)
-            print(f"{fault.name}: {'stale' if is_stale else harms.describe(known[fault.name]['harms'])}")
+            print(f"{fault.name}: {recorded(fault, known)}")
         return 0
     if options.trial:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
@@ -141,12 +155,15 @@ def main():
     # The kernel tells the trials when this process has ended.
     signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     postgresql = machine.run([options.pg_bin / "pg_ctl", "--version"])[1].split()[2][:2]
-    stale = [fault for fault in options.faults if records.is_stale(fault, known, postgresql=postgresql)]
+    stale = {key: [fault for fault in options.faults if fault.name in peer.faults
+                   and records.is_stale(peer, fault, known[key], postgresql=postgresql)] for key, peer in PEERS.items()}
     if options.record:
-        return report(record(options, options.faults if options.again else stale, postgresql), options.logs)
-    if stale:
-        raise Failure(f"Patroni's results are missing or stale for {len(stale)} faults, such as {stale[0].name}. "
-                      f"Run Tests/run.sh peer --record, and commit {records.FILE.name}")
+        faults = options.faults if options.again else stale[options.record]
+        return report(record(options, PEERS[options.record], faults, postgresql), options.logs)
+    for key, faults in stale.items():
+        if faults:
+            raise Failure(f"the results of {PEERS[key].name} are missing or stale for {len(faults)} faults, such as "
+                          f"{faults[0].name}. Run Tests/run.sh peer --record {key}, and commit {PEERS[key].file.name}")
     return report(compare(options, known), options.logs)
 
 

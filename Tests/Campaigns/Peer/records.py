@@ -1,17 +1,50 @@
-"""Patroni's outcomes, each with what it depends on."""
+"""The peers and their outcomes, each with what it depends on."""
 
 import ast
+import dataclasses
 import functools
 import hashlib
 import inspect
 import json
 import pathlib
 
+from catalogue import FAULTS
+from planned import OPERATIONS
+
 PATRONI_VERSION = "5.0.0"
 HERE = pathlib.Path(__file__).resolve().parent
-FILE = HERE / "patroni.jsonl"
+ROOT = HERE.parents[2]
 # They build the cluster, apply each fault and observe the outcome.
 HARNESS = ("hosts.py", "trial.py")
+
+
+@dataclasses.dataclass(frozen=True)
+class Peer:
+    # Its word after --record, in its records and in their file's name.
+    key: str
+    name: str
+    version: str
+    faults: dict
+    # The text that may have a table of excuses, and what messages call it.
+    page: str
+    page_name: str
+
+    @property
+    def file(self):
+        return HERE / f"{self.key}.jsonl"
+
+
+def last_release(change_log):
+    """It has the second section of the change log, and the first one has the excuses."""
+    newest, previous = change_log.split("\n## ")[1:3]
+    version = previous.split()[0]
+    return Peer("release", version, version, FAULTS | OPERATIONS, newest, "the change log")
+
+
+PATRONI = Peer("patroni", "Patroni", PATRONI_VERSION, FAULTS, (ROOT / "docs/reference/features.md").read_text(),
+               "the manual")
+RELEASE = last_release((ROOT / "CHANGELOG.md").read_text())
+PEERS = {peer.key: peer for peer in (PATRONI, RELEASE)}
 
 
 @functools.cache
@@ -28,29 +61,31 @@ def code(source):
 
 
 def parts(function):
-    """A function's code, and the constants and functions of its module that it uses."""
+    """A function's code, and the constants and functions of the catalogue that it uses."""
     yield (text := code(inspect.getsource(function)))
     for name in sorted({node.id for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Name)}):
         value = function.__globals__.get(name)
         if isinstance(value, int | str | tuple | dict):
             yield f"{name} = {value!r}"
-        elif inspect.isfunction(value) and value.__module__ == function.__module__ and value is not function:
+        elif inspect.isfunction(value) and value.__module__ == "catalogue" and value is not function:
             yield from parts(value)
 
 
-def conditions(fault):
-    definition = [*(code((HERE / name).read_text()) for name in HARNESS), *parts(fault.act),
+def conditions(peer, fault):
+    files = [*HARNESS, *["planned.py"] * (fault.name in OPERATIONS)]
+    definition = [*(code((HERE / name).read_text()) for name in files), *parts(fault.act),
                   repr(fault.arguments), repr(fault.setup)]
-    return {"patroni": PATRONI_VERSION, "definition": hashlib.sha256("\n".join(definition).encode()).hexdigest()[:12]}
+    return {peer.key: peer.version, "definition": hashlib.sha256("\n".join(definition).encode()).hexdigest()[:12]}
 
 
-def is_stale(fault, records, **more_conditions):
-    return not (conditions(fault) | more_conditions).items() <= records.get(fault.name, {}).items()
+def is_stale(peer, fault, records, **more_conditions):
+    return not (conditions(peer, fault) | more_conditions).items() <= records.get(fault.name, {}).items()
 
 
-def load():
-    return {record["fault"]: record for record in map(json.loads, FILE.read_text().splitlines())}
+def load(peer):
+    lines = peer.file.read_text().splitlines() if peer.file.exists() else []
+    return {record["fault"]: record for record in map(json.loads, lines)}
 
 
-def save(records, names):
-    FILE.write_text("".join(json.dumps(records[name]) + "\n" for name in names if name in records))
+def save(peer, records):
+    peer.file.write_text("".join(json.dumps(records[name]) + "\n" for name in peer.faults if name in records))
