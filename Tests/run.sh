@@ -14,7 +14,7 @@
 #   Tests/run.sh exchange [--only NAME]... [--cross-site VALUE]         (Tests/run.sh exchange --help)
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
-#   Tests/run.sh peer [--only NAME]... [--record] [--list] ...          (Tests/run.sh peer --help)
+#   Tests/run.sh peer [--only NAME]... [--record [release]] ...         (Tests/run.sh peer --help)
 #   Tests/run.sh benchmark [--only PART]... [--bin DIR] [--record] ...  (Tests/run.sh benchmark --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/run.sh sanitize --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/run.sh versions --help)

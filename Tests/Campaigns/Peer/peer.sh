@@ -28,14 +28,6 @@ elif [[ " $* " == *' --record'[\ =]* ]]; then
     chmod 755 "$stage"
     ensure_patroni "$stage" || fail_setup 'Patroni could not be installed (see above)' 'It needs the Python package index.'
     agent=(--patroni "$venv/bin/patroni")
-elif [[ -n ${MATRIARCH_PACKAGE:-} ]]; then
-    package=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-package.XXXXXX")
-    trap 'rm -rf "$package"' EXIT
-    dpkg-deb --extract "$MATRIARCH_PACKAGE" "$package" ||
-        fail_setup "$MATRIARCH_PACKAGE is not a package" 'Set MATRIARCH_PACKAGE to a .deb of examples/packages/build.sh.'
-    prepare_programs "$package/usr/bin"
-    rm -rf "$package"
-    agent=(--bin "$stage")
 else
     prepare_programs "${MATRIARCH_BIN:-}"
     agent=(--bin "$stage")

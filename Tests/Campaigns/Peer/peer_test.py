@@ -115,7 +115,7 @@ class Campaign(unittest.TestCase):
 
 class Records(unittest.TestCase):
     def test_the_results_are_current(self):
-        for one in [PATRONI, *[RELEASE] * RELEASE.file.exists()]:
+        for one in (PATRONI, RELEASE):
             known, remedy = records.load(one), f"Run Tests/run.sh peer --record {one.key}"
             self.assertCountEqual(known, one.faults, remedy)
             self.assertEqual([name for name, fault in one.faults.items() if records.is_stale(one, fault, known)], [],

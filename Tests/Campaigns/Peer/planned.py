@@ -98,9 +98,12 @@ def delay_server(trial, host):
 
 @operation("stop-last-start-first", "last", "first")
 @operation("stop-last-start-together", "last", "together", modes=["async"])
-@operation("stop-last-start-last", "last", "last")
+# With asynchronous replication, the standbys wait only briefly for the member that led last.
+@operation("stop-last-start-last", "last", "last", modes=["async"], forbidden=(SLOT_LOSS,))
+@operation("stop-last-start-last", "last", "last", modes=["quorum"])
 @operation("stop-together-start-together", "together", "together")
-@operation("stop-first-start-first", "first", "first")
+@operation("stop-first-start-first", "first", "first", modes=["async"], forbidden=(SLOT_LOSS,))
+@operation("stop-first-start-first", "first", "first", modes=["quorum"])
 @operation("stop-first-start-last", "first", "last", modes=["async"])
 @operation("stop-with-zookeeper", "with-store", "with-store", modes=["async"])
 @operation("stop-with-etcd", "with-store", "with-store", modes=["quorum"], store="etcd")
