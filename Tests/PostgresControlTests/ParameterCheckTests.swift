@@ -100,6 +100,14 @@ struct ParameterCheckTests {
         }
     }
 
+    @Test func `a value that is invalid only beside another stays refused at each start`() async {
+        let judge = ParameterJudge(Self.check)
+        let pair = [ServerSetting("log_parser_stats", "on"), ServerSetting("log_statement_stats", "on")]
+        #expect(await Array(judge.judge(pair).judged.faults.keys) == [pair[1]])
+        #expect(await Array(judge.judge(pair, again: true).judged.faults.keys) == [pair[1]])
+        #expect(await judge.judge([pair[1]], again: true).judged.faults.isEmpty)
+    }
+
     @Test func `faulty parameters are left out of the file or adjusted`() async throws {
         let judge = ParameterJudge(Self.check)
         var layout = PostgresLayout(dataDirectory: "/d", stateDirectory: "/s", clusterName: "c", memberName: "m")

@@ -143,10 +143,9 @@ extension Agent {
     ///
     /// - Parameter programChanged: whether another release may have been installed.
     func examineParameters(programChanged: Bool = false) async {
-        if programChanged { judge?.forgetFaults() }
         let parameters = inForce.layout.configuredParameters
         guard let judge, var catalog else { return }
-        catalog.judged = await judge.judge(parameters).judged
+        catalog.judged = await judge.judge(parameters, again: programChanged).judged
         // Meanwhile there may be newer ones, which are judged by their own call.
         guard parameters == inForce.layout.configuredParameters else { return }
         remarks.set(catalog.admitted(parameters).warnings, of: .parameters)

@@ -35,8 +35,7 @@ extension JobRunner {
             case .start, .restart: isStart = true
             default: break
             }
-            if isStart { judge.forgetFaults() }
-            var (judged, failure) = await judge.judge(layout.configuredParameters)
+            var (judged, failure) = await judge.judge(layout.configuredParameters, again: isStart)
             if !isStart { judged.postpone(await parametersUnknownToRunningServer()) }
             if let failure { logger.warning("PostgreSQL's parameters are checked only in part: \(failure)") }
             runner.catalog?.judged = judged

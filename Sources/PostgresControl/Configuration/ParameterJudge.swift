@@ -42,16 +42,20 @@ package final class ParameterJudge: Sendable {
         self.check = check
     }
 
-    /// A newer minor release may accept what was refused.
-    package func forgetFaults() {
-        state.withLock { $0.judged.faults = [:] }
-    }
-
     /// Judges those that are new. If the server cannot be asked, they are missing in the result, and the reason is returned
     /// once.
-    package func judge(_ settings: [ServerSetting]) async -> (judged: JudgedParameters, failure: PostgresError?) {
-        let (known, mayAsk) = state.withLock { ($0.judged, SystemClock.now() >= $0.nextTry) }
-        let new = Set(settings).filter { !known.knows($0) }
+    ///
+    /// - Parameter again: whether a newer minor release may accept what was refused. If so, all are judged together,
+    ///   because some values are invalid only beside others.
+    package func judge(
+        _ settings: [ServerSetting], again: Bool = false
+    ) async -> (judged: JudgedParameters, failure: PostgresError?) {
+        let all = Set(settings)
+        let (known, mayAsk) = state.withLock { state in
+            if again { state.judged.faults = state.judged.faults.filter { all.contains($0.key) } }
+            return (state.judged, SystemClock.now() >= state.nextTry)
+        }
+        let new = again && !known.faults.isEmpty ? all : all.filter { !known.knows($0) }
         guard mayAsk, !new.isEmpty else { return (known, nil) }
         do throws(PostgresError) {
             let faults = try await check.faults(in: new.sorted { ($0.name, $0.value) < ($1.name, $1.value) })
@@ -60,6 +64,7 @@ package final class ParameterJudge: Sendable {
                     state.judged = JudgedParameters()
                 }
                 state.judged.accepted.formUnion(new)
+                for setting in new { state.judged.faults[setting] = nil }
                 for fault in faults {
                     let setting = ServerSetting(fault.name, fault.value)
                     state.judged.accepted.remove(setting)
