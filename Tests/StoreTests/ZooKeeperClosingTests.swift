@@ -65,6 +65,19 @@
                 #expect(await write(store, put("initialize"), put("config")))
             }
 
+            @Test(arguments: [true, false])
+            func `a cluster with a new identifier stays closed, or open`(isClosed: Bool) async throws {
+                let root = "/closing\(nextNumber())/demo"
+                let (before, command, after) = (try await member(root), try await member(root), try await member(root))
+                if isClosed { await bootstrap(before) } else { await write(before, put("initialize"), put("config")) }
+                #expect(await write(command, .put("initialize", [0x32], .permanent), put("upgrade")))
+                _ = try await after.read(.all, .linearizable, within: patience)
+                #expect(await write(after, put("status")))
+                let keys = ["config", "upgrade", "status"]
+                #expect(try await openKeys(root, keys) == (isClosed ? [] : keys))
+                for store in [before, command, after] { await store.close() }
+            }
+
             /// A new root stands for a store that was emptied, or to which the cluster moves.
             @Test(arguments: [true, false])
             func `a member that remembers a closed cluster closes it again, and leaves room for others`(registers: Bool)

@@ -20,7 +20,10 @@
             else { return nil }
             let mark = NodeAccess.mark(of: identifier)
             if found[Self.initialize]?.value == [] || route.access.remembers(mark) { return mark }
-            return try await ownNode(reader) == mark ? mark : nil
+            // A major upgrade and its undo replace the identifier.
+            let replaced = found[Self.initialize].map { NodeAccess.mark(of: $0.value) }
+            guard let own = try await ownNode(reader) else { return nil }
+            return own == mark || own == replaced ? mark : nil
         }
 
         /// Protects the nodes that the members have created before they knew the mark.
