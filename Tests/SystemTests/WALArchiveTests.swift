@@ -118,6 +118,20 @@ import Testing
         }
     }
 
+    @Test("A site's own archive_command leaves archiving on", .timeLimit(.minutes(30)))
+    func ownCommand() async throws {
+        let archive = try Self.makeArchive()
+        defer { removeTree(archive) }
+        var plan = ClusterPlan(.embedded)
+        plan.members = 1
+        Self.writeArchive(&plan, archive)
+        plan.parameters = ["archive_command": "/bin/true"]
+        try await TestCluster.with(plan) { cluster in
+            let found = try ["mode", "command"].map { try cluster.query(cluster.leader(), "show archive_\($0)") }
+            try check(found == ["on", "/bin/true"], "archive_mode and archive_command are \(found)")
+        }
+    }
+
     @Test("Members make backups by the schedule, and an archive that is gone is shown", .timeLimit(.minutes(30)))
     func schedule() async throws {
         let archive = try Self.makeArchive()

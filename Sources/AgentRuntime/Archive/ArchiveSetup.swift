@@ -56,11 +56,9 @@ struct ArchiveSetup: Sendable {
         }
         // Otherwise the last commits of a cluster with few writes could stay unarchived for days. Like all defaults, it
         // is written before the site's own settings, which override it.
-        layout.defaults = [ServerSetting("archive_timeout", "300s")]
+        layout.defaults = [ServerSetting("archive_timeout", "300s"), ServerSetting("archive_mode", "on")]
         if !isGiven("archive_command", "archive_library") {
-            layout.defaults += [
-                ServerSetting("archive_mode", "on"), ServerSetting("archive_command", pushCommand),
-            ]
+            layout.defaults.append(ServerSetting("archive_command", pushCommand))
         }
         // A standby cluster's WAL is in the archive of the cluster that it follows.
         if !isStandbyCluster, !isGiven("restore_command") {
