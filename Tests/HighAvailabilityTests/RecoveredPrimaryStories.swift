@@ -1,7 +1,8 @@
 import ClusterModel
 import HighAvailability
-import Simulation
 import Testing
+
+@testable import Simulation
 
 struct RecoveredPrimaryStories {
     @Test(arguments: [true, false])
@@ -23,5 +24,18 @@ struct RecoveredPrimaryStories {
         try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(90)) != nil, "\(cluster.story())")
         cluster.run(for: .seconds(60))
         #expect(cluster.decisions(leader, "restart.afterCrash").count == (hasCrashed ? 1 : 0), "\(cluster.story())")
+    }
+
+    /// As after a pause in which it has begun to stream.
+    @Test func `it is also restarted if it is already synchronous`() throws {
+        let (cluster, leader, others) = try calmCluster { settings, _ in
+            settings.synchronous = SynchronousSettings(mode: .quorum)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
+        try #require(cluster.store.sync?.value.standbys.contains(others[0]) == true)
+        cluster[others[0]].postgres.run?.hasRecoveredAsStandby = true
+        cluster.run(for: .seconds(60))
+        #expect(cluster.decisions(others[0], "restart.afterCrash").count == 1, "\(cluster.story())")
+        #expect(cluster.leader == leader && cluster.store.sync?.value.standbys.contains(others[0]) == true)
     }
 }

@@ -62,16 +62,26 @@ enum RestartRules {
     /// A checkpointer that has worked during a crash recovery may never advance the minimum recovery point again, until the server
     /// is restarted. pg_rewind takes that point for the end of the data, and would leave later changes in place.
     static func afterCrashRecovery(_ world: World) -> Verdict? {
-        guard world.sample?.hasRecoveredAsStandby == true, world.server.receiving.streamingSince != nil,
-            !world.isPaused,
-            !world.isCandidate,
-            let upstream = world.wantedUpstream
-        else { return nil }
+        guard let upstream = upstreamAfterCrash(world) else { return nil }
         return JobRules.backoff(world) ?? SynchronyRules.leaving(world)
             ?? Verdict(
                 "restart.afterCrash", .action,
                 "restarting this standby once, because it has recovered from a crash as the primary", [],
                 .startJob(.restart(.standby(upstream))))
+    }
+
+    /// Nil unless that restart is due.
+    private static func upstreamAfterCrash(_ world: World) -> UpstreamTarget? {
+        guard world.sample?.hasRecoveredAsStandby == true, world.server.receiving.streamingSince != nil,
+            !world.isPaused, !world.isCandidate
+        else { return nil }
+        return world.wantedUpstream
+    }
+
+    /// Whether any of these rules wants a restart. A synchronous standby's wait for its leader begins and ends only by this.
+    static func isWanted(_ world: World) -> Bool {
+        if due(world) != nil || world.lacksSettings || upstreamAfterCrash(world) != nil { return true }
+        return !world.isPaused && otherFile(world) != nil
     }
 
     /// Whether an operator restarts this member although its PostgreSQL is down. It is started then, in a pause too.

@@ -59,9 +59,7 @@ extension World {
     /// Whether commits must not wait for this member, because its PostgreSQL stops soon.
     var isLeavingSynchrony: Bool {
         guard isSynchronous, term == nil, view?.leader?.name != me else { return false }
-        if stopping.isAsked || rejoin.stopsForClone || RestartRules.due(self) != nil || LogicalSlotRules.isDue(self)
-            || lacksSettings
-        {
+        if stopping.isAsked || rejoin.stopsForClone || RestartRules.isWanted(self) || LogicalSlotRules.isDue(self) {
             return true
         }
         switch job?.job {
