@@ -251,6 +251,10 @@ extension RuleTable {
         race.behind race.holdBack race.gaveWay race.sitOut
         This member leaves the leader key to another member for a limited time. The message gives the reason.
 
+        race.lastLeaderStarts
+        The last leader was shut down cleanly and its agent runs, but its PostgreSQL has not reported a WAL position yet. A promotion of this standby would lose commits or logical slots, so it waits for up to `primary_start_timeout`.
+        Read that member's log: its PostgreSQL may refuse the agent's login. To accept the loss, run `matriarch failover --candidate NAME`.
+
         race.prePromote
         `pre_promote` has failed on this member, which stays out of elections for `ttl`.
         Repair the script. To try again at once, reload this agent, or run `matriarch failover --candidate NAME` with this member.

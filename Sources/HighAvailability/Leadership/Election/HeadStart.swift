@@ -32,8 +32,15 @@ enum HeadStart {
         }
         let wouldLose = world.lacksWhatLastLeaderHas && request?.candidate != world.me
         if let name = ResumeRules.awaitedMember(world) {
-            let time = max(ResumeRules.headStart, wouldLose ? world.settings.primaryStartTimeout : .zero)
-            if let verdict = leave(to: name, for: time) { return verdict }
+            if let verdict = leave(to: name, for: ResumeRules.headStart) { return verdict }
+            if wouldLose, name != world.me,
+                let verdict = holdBack(
+                    for: world.settings.primaryStartTimeout, "race.lastLeaderStarts",
+                    "waiting up to primary_start_timeout for \(name), which has WAL or logical slots that this member lacks",
+                    [Fact("candidate", name)])
+            {
+                return verdict
+            }
         }
         // After a stop of the whole cluster, the last leader's agent may start a moment later than this one.
         if wouldLose, holder == nil, let missing = world.view?.missingMembers.map(\.name), !missing.isEmpty,
