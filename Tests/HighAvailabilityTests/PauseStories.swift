@@ -25,6 +25,20 @@ struct PauseStories {
     }
 
     /// After an upgrade from release 0.1, the new agent offers an earlier deadline than the guard has.
+    @Test func `the guard of a member that is promoted in a pause learns of the pause again, and of its end`() throws {
+        let (cluster, leader, others) = try paused()
+        let successor = cluster[others[0]]
+        cluster.killHost(cluster[leader])
+        cluster.run(for: .seconds(10))
+        cluster.ask(successor.name, .failover(candidate: successor.name))
+        cluster.run(for: .seconds(10))
+        #expect(cluster.leader == successor.name && successor.guardian.posture == .paused, "\(cluster.story())")
+        pause(cluster, false)
+        cluster.run(for: .seconds(10))
+        #expect(successor.guardian.posture == .primary, "\(cluster.story())")
+        #expect(cluster.decisions(successor.name, "guard.postureRefused").isEmpty)
+    }
+
     @Test(arguments: [true, false])
     func `a deadline that the guard refuses is a warning only outside a pause`(isPaused: Bool) throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(3))

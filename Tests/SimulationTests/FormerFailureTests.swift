@@ -11,6 +11,11 @@ struct FormerFailureTests {
         SimulationRun(scenario, mode: .liveness).run().violations
     }
 
+    @Test func `a leader that was promoted in a pause is replaced when it is lost later`() {
+        #expect(violations(.make(seed: 473_169_316)) == [])
+        #expect(violations(.make(seed: 473_169_832)) == [])
+    }
+
     @Test func `the primary is not stopped for a candidate whose session has expired`() {
         #expect(violations(.make(seed: 3892)) == [])
     }

@@ -128,6 +128,13 @@ package struct GuardState: Hashable, Sendable {
         if posture == .paused { mayBeSuspended = true } else { isSuspended = false }
     }
 
+    /// A promotion ends the guard's pause, so it has to be told again.
+    mutating func notePromotion() {
+        guard posture == .paused else { return }
+        posture = nil
+        isSuspended = false
+    }
+
     /// The guard has taken a posture.
     mutating func took(_ taken: GuardPosture) {
         guard posture == taken else { return }

@@ -53,6 +53,7 @@ extension HAMachine {
         world.promotion.forgetRestart()
         world.lineage.signalled()
         world.server.signalledPromotion()
+        world.guardian.notePromotion()
         world.publication.become(.promoted)
         doomUnprovenSlots()
         start(.promote(fence, from: world.sample?.timeline ?? timeline, to: timeline))
