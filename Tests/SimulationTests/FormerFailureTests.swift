@@ -16,6 +16,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 473_169_832)) == [])
     }
 
+    @Test func `a short term ends the wait for a leader that had lost its key in a pause`() {
+        #expect(violations(.make(seed: 473_169_425)) == [])
+    }
+
     @Test func `the primary is not stopped for a candidate whose session has expired`() {
         #expect(violations(.make(seed: 3892)) == [])
     }

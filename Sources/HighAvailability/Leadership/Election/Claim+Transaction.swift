@@ -102,7 +102,7 @@ extension Claim {
         var status = view.status ?? ClusterStatus()
         status.acknowledged = AcknowledgedRules.afterElection(world)
         if !world.hasAllWALOfLeader { status.logicalClients = world.logicalClientsAfterElection(view) }
-        if world.mayBeUnfenced { status.unfenced = world.ownUnfencedRecord }
+        if !world.isStandbyCluster { status.unfenced = world.unfencedRecordAsLeader }
         if status != view.status ?? ClusterStatus() { change.add(.putStatus(status)) }
     }
 

@@ -12,11 +12,7 @@ extension HAMachine {
         var status = view.status ?? ClusterStatus()
         var conditions: [ClusterCondition]
         if let term = world.term, world.isLeaderKeyOurs {
-            if world.mayBeUnfenced {
-                status.unfenced = world.ownUnfencedRecord
-            } else if world.guardian.isReady {
-                status.unfenced = nil
-            }
+            status.unfenced = world.unfencedRecordAsLeader
             conditions = world.leaderIsOurs(term.fence)
         } else {
             guard view.isPaused, status.unfenced == nil, world.lease.isNone, !world.isLedByOther else { return nil }
@@ -58,6 +54,12 @@ extension World {
     var mayBeUnfenced: Bool { !isStandbyCluster && (view != nil && isPaused || guardian.mayBeSuspended) }
 
     var ownUnfencedRecord: UnfencedLeader { UnfencedLeader(name: me, connURL: connURL, apiURL: identity.apiURL) }
+
+    /// What the record is from the moment in which this member takes the leader key.
+    var unfencedRecordAsLeader: UnfencedLeader? {
+        if mayBeUnfenced { return ownUnfencedRecord }
+        return guardian.isReady ? nil : view?.status?.unfenced
+    }
 
     /// Whether the guard must go on enforcing the lease in a pause, because the store does not have the record yet.
     var awaitsUnfencedRecord: Bool {
