@@ -20,6 +20,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 473_169_425)) == [])
     }
 
+    @Test func `a member of a standby cluster may be copied after its rewinds have failed`() {
+        #expect(violations(.make(seed: 473_168_972)) == [])
+    }
+
     @Test func `the primary is not stopped for a candidate whose session has expired`() {
         #expect(violations(.make(seed: 3892)) == [])
     }

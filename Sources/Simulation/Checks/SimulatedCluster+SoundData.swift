@@ -13,6 +13,8 @@ extension SimulatedCluster {
             guard witness.leader == source else { return }
         case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
         case "follow.walGone" where decision.text.hasSuffix("reinitializing this member"),
+            // The rewinds were judged. The remote cluster can come to fit afterwards, but the member does not try again.
+            "rejoin.giveUpRewind" where remote != nil && decision.text.contains("rewinding failed"),
             "rejoin.giveUpRewind" where decision.text.contains("the source has a different timeline"),
             "rejoin.giveUpRewind"
         where decision.text.contains("an in-place restore lies between") && lacksRestore(node):
