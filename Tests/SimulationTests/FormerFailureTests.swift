@@ -24,6 +24,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 473_168_972)) == [])
     }
 
+    @Test func `a server that a new guard reports is unknown until the agent has read that`() {
+        #expect(violations(.handovers(seed: 473_168_992)) == [])
+    }
+
     @Test func `the primary is not stopped for a candidate whose session has expired`() {
         #expect(violations(.make(seed: 3892)) == [])
     }

@@ -282,6 +282,7 @@ extension SimulatedCluster {
             node.guardian.isUp = true
             self.ask(node, MG_EVENT_AGENT, lasting: .seconds(3600))
             let isAdopting = node.postgres.run != nil
+            if node.hasUnseenServer { node.isBeingTold = true }
             // A frozen server has outlived the guard that started it.
             if isAdopting { self.adopt(node) }
             self.deliverInOrder(

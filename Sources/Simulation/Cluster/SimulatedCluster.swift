@@ -329,7 +329,10 @@ package final class SimulatedCluster {
     func handle(_ member: SimulatedMember, _ event: Event) {
         replicate()
         let local = member.local(now)
-        if case .server(.found) = event { member.isBeingTold = false }
+        switch event {
+        case .server(.found), .server(.running(_, isAdopted: true)): member.isBeingTold = false
+        default: break
+        }
         // Accessed in place, because copying a machine is expensive.
         let moment = Moment(now: local, wall: wall + member.wallOffset, random: random.next())
         guard let reaction = member.machine?.handle(event, at: moment) else { return }
