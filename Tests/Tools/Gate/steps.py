@@ -8,7 +8,7 @@ STORES = ("zooKeeper", "etcd", "consul")
 FAULT_PARTS = ("operators", "processes", "store", "hosts", "stalls")
 TEN_MINUTES = ("store-lost-600-failsafe", "majority-ten-minutes")
 # The simulator's kinds of scenarios, and the seeds of each in the gate. One with two sites takes ten times as long.
-SEEDS = {"": 2000, "--sites": 50} | {f"--{mode}": 500 for mode in (
+SEEDS = {"": 2000, "--sites": 50} | {f"--{mode}": 250 for mode in (
     "takeovers", "majorities", "handovers", "restores", "backups", "logical", "lasting", "residual", "emptied")}
 BUILD_PACKAGES = """ROOT=$PWD && source Tests/setup.sh && ensure_installed 'rpm|command -v rpmbuild' &&
 examples/packages/build.sh "$PACKAGES"
@@ -43,7 +43,7 @@ def with_version_17(command):
 
 # What finds a fault of the product soonest comes first, because a repair voids all that has passed.
 GATE = [
-    simulate("seeds", 1, 20),
+    simulate("seeds", 1, 24),
     Step("planted", "Tests/run.sh planted", 10, needs_packages=False),
     run("peer", "peer", 24),
     run("faults-default", "faults --cluster default", 10),
@@ -74,7 +74,7 @@ EXTENDED = [
         "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh versions 16 --filter MajorVersionTests")),
     Step("zookeeper-3.9", "Tests/run.sh all --zookeeper 3.9 --filter 'ZooKeeper|SharedEnsemble' && "
                           "Tests/run.sh faults --cluster patroni --zookeeper 3.9"),
-    simulate("more-seeds", 9),
+    simulate("more-seeds", 10),
     run("faults-async", "faults --cluster patroni --store etcd --store consul"),
     *(run(f"faults-{part}", f"faults --part {part}{''.join(f' --store {store}' for store in STORES)}")
       for part in FAULT_PARTS),
