@@ -28,7 +28,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 # The other variables of Matriarch could select other programs or fewer tests.
 ALLOWED_VARIABLES = ("MATRIARCH_ACCOUNT", "MATRIARCH_HOSTS", "MATRIARCH_LANES")
 # Where the campaigns leave what a failure is studied with, below .build. The next campaign replaces it.
-REPORTS = ("fault-report", "peer-logs", "audit-logs", "sites-logs")
+REPORTS = ("fault-report", "peer-logs", "audit-logs", "sites-logs", "hosts/logs")
+FAILURE = re.compile(r"(?m)^ *FAILED|^✘|^seed \d+:")
 FAILURE_LINES = 12
 
 
@@ -43,7 +44,7 @@ def what_failed(output):
     _, found, summary = output.rpartition("\nWhat failed:\n")
     lines = [line.strip() for line in summary.splitlines() if line.strip()]
     if not found:
-        lines = [line for line in lines if re.search(r"FAILED|^seed \d|^error:", line)] or lines[-FAILURE_LINES:]
+        lines = [line for line in lines if FAILURE.match(line) or "error:" in line] or lines[-FAILURE_LINES:]
     return [re.sub(r"\w+://\S+|(?<![\w.])(?:/[^\s/]+)+/", "…/", line[:1000])[:300] for line in lines[:FAILURE_LINES]]
 
 
@@ -54,6 +55,8 @@ class Gate:
         self.root, self.lists, self.build_packages = root, (gate, extended), build_packages
         self.place = root / ".build/gate"
         (self.place / "logs").mkdir(parents=True, exist_ok=True)
+        # The attempt that is under way, which outlasts a crash of this program or of the machine.
+        self.running = self.place / "running.json"
         self.is_interrupted = False
         is_under_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -117,26 +120,47 @@ class Gate:
         log = self.place / "logs" / f"{step.name}-{datetime.datetime.now(datetime.UTC):%Y%m%d-%H%M%S-%f}.log"
         print(f"{step.name}, with seed {seed}\n    output: {log}", flush=True)
         log.touch()
-        began, first_change = time.monotonic(), log.stat().st_mtime
-        has_passed = self.execute(step.command, log, MATRIARCH_FIRST_SEED=str(seed), **variables)
-        seconds, output = round(time.monotonic() - began), log.read_text(errors="replace")
+        attempt = Attempt(step.name, False, record.version, record.product, commit, step.command, seed, machine())
+        self.running.write_text(json.dumps([attempt, str(log)]))
+        began = time.monotonic()
+        try:
+            has_passed = self.execute(step.command, log, MATRIARCH_FIRST_SEED=str(seed), **variables)
+        except SystemExit:
+            self.settle_interrupted()
+            raise
         # The fault campaign leaves out what the machine does not allow.
-        has_passed = has_passed and not re.search(r" measured only, [1-9]\d* not run", output)
-        if not has_passed:
-            self.keep_reports(log, first_change)
-        self.require_product(record.product)
-        attempt = Attempt(
-            step.name, has_passed, record.version, record.product, commit, step.command, seed,
-            f"{datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}", seconds, machine(),
-            sorted(set(re.findall(r"(?m)^PostgreSQL (\d[\w.]*) \(/", output))),
-            [] if has_passed else what_failed(output))
+        if has_passed and not re.search(r" measured only, [1-9]\d* not run", log.read_text(errors="replace")):
+            self.require_product(record.product)
+            attempt = attempt._replace(has_passed=True)
+        self.conclude(attempt._replace(seconds=round(time.monotonic() - began)), log)
+        return attempt.has_passed
+
+    def settle_interrupted(self):
+        """A step that has shown a failure has failed, however its run has ended."""
+        if not self.running.exists():
+            return
+        fields, name = json.loads(self.running.read_text())
+        if (log := pathlib.Path(name)).exists() and FAILURE.search(log.read_text(errors="replace")):
+            self.conclude(Attempt(*fields), log)
+        self.running.unlink(missing_ok=True)
+
+    def conclude(self, attempt, log):
+        output, since = log.read_text(errors="replace"), self.running.stat().st_mtime
+        attempt = attempt._replace(
+            date=f"{datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}",
+            postgresql=sorted(set(re.findall(r"(?m)^PostgreSQL (\d[\w.]*) \(/", output))),
+            what_failed=[] if attempt.has_passed else what_failed(output))
         self.change_record(lambda latest: latest.attempts.append(attempt))
-        print(f"    {'passed' if has_passed else 'FAILED'} after {seconds} s", *attempt.what_failed, sep="\n    ",
-              flush=True)
-        return has_passed
+        self.running.unlink()
+        print(f"    {attempt.step} {'passed' if attempt.has_passed else 'FAILED'} after {attempt.seconds} s",
+              *attempt.what_failed, sep="\n    ", flush=True)
+        if not attempt.has_passed:
+            self.keep_reports(log, since)
 
     def keep_reports(self, log, since):
-        for report in (self.root / ".build" / name for name in REPORTS):
+        reports = [self.root / ".build" / name for name in REPORTS]
+        reports += [pathlib.Path(hosts, "logs") for hosts in [os.environ.get("MATRIARCH_HOSTS")] if hosts]
+        for report in reports:
             if any(file.lstat().st_mtime >= since for file in report.rglob("*")):
                 print(f"    report: {shutil.copytree(report, log.with_suffix(f'.{report.name}'), symlinks=True)}")
 
@@ -147,6 +171,7 @@ class Gate:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 raise Refusal("another run of the gate uses this clone") from None
+            self.settle_interrupted()
             return all([self.run(step) for step in steps if again or not Record(self.root).has_passed(step)])
 
 
@@ -175,6 +200,7 @@ def main():
     add = parser.add_mutually_exclusive_group().add_argument
     add("--again", action="store_true", help="also run the steps that have passed")
     add("--list", action="store_true", help="print the steps with their results")
+    add("--check", action="store_true", help="print the verdict, and run nothing")
     add("--names", action="store_true", help="print the names of all steps as JSON")
     add("--explain", nargs=2, metavar=("STEP", "CAUSE"), help="record the cause and the repair of a failure")
     options = parser.parse_args()
@@ -185,10 +211,9 @@ def main():
     elif options.explain:
         Gate(ROOT).change_record(lambda record: record.explain(*options.explain))
     else:
-        steps = select(options.steps) or GATE
-        if os.geteuid():
+        if os.geteuid() and not options.check:
             raise Refusal("the tests create namespaces and mount file systems, so run this as root")
-        have_passed = Gate(ROOT).run_all(steps, options.again)
+        have_passed = not options.check and Gate(ROOT).run_all(select(options.steps) or GATE, options.again)
         record = Record(ROOT)
         print(re.sub(r"[*`]", "", record.summary(GATE, EXTENDED)))
         return int(not have_passed if options.steps else bool(record.obstacles(GATE, EXTENDED)))

@@ -90,6 +90,16 @@ class GateTests(unittest.TestCase):
         self.assertTrue(self.gate.run_all(self.steps))
         self.assertEqual((len(self.lines(".build/runs")), self.obstacles()), (1, ""))
 
+    def test_a_failure_survives_an_interruption_a_crash_and_an_early_repair(self):
+        self.use(Step("cut", "echo 'seed 7: lost'; kill -TERM $PPID; sleep 60"))
+        with self.assertRaises(SystemExit):
+            self.gate.run_all(self.steps)
+        self.use(Step("crash", "echo 'FAILED: lost'"))
+        with unittest.mock.patch.object(Gate, "conclude", side_effect=OSError), self.assertRaises(OSError):
+            self.gate.run_all(self.steps)
+        self.gate.run_all([Step("early", "echo 2 >Sources/a.swift; false")])
+        self.assertIn("not explained: `cut`, `crash`, `early`.", self.obstacles())
+
     def test_a_run_under_nohup_outlasts_its_terminal(self):
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         self.use(Step("hangup", "kill -HUP $PPID; sleep 0.3"))
@@ -191,7 +201,7 @@ class StepTests(unittest.TestCase):
         self.assertLessEqual(set(promises), {claim for claim, _, _ in rows})
 
     def test_what_belongs_to_the_product(self):
-        for path in ("Package.swift", "Sources/A/a.swift", "examples/ansible/a.yml", "examples/packages/postinst"):
+        for path in ("Package.swift", "Sources/A/a.swift", "examples/ansible/a.yml", "Tests/setup.sh"):
             self.assertTrue(is_product(path), path)
         for path in ("Sources/A/A.docc/A.md", "Tests/run.sh", "docs/a.svg", ".github/workflows/ci.yml", RESULTS,
                      "examples/packages/check.sh", "examples/custom-plugins/check.sh"):

@@ -31,7 +31,8 @@ def git(root, *arguments):
 
 
 def is_product(path):
-    return not any(fnmatch.fnmatchcase(path, pattern) for pattern in NOT_PRODUCT)
+    # That script has the compiler's options.
+    return path == "Tests/setup.sh" or not any(fnmatch.fnmatchcase(path, pattern) for pattern in NOT_PRODUCT)
 
 
 def product(root):
@@ -54,12 +55,12 @@ class Attempt(NamedTuple):
     commit: str
     command: str
     seed: int
-    # When it ended, in UTC.
-    date: str
-    seconds: int
     machine: str
-    postgresql: list
-    what_failed: list
+    # When it ended, in UTC.
+    date: str = ""
+    seconds: int = 0
+    postgresql: tuple = ()
+    what_failed: tuple = ()
     explanation: str = ""
 
 
