@@ -24,6 +24,8 @@ jobs:
           fetch-depth: 0
       - run: |
           git config --global --add safe.directory '*'
+          apt-get -q update && apt-get -q -y install python3
+          Tests/run.sh gate --check
           examples/packages/make-release.sh release "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
