@@ -29,7 +29,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 ALLOWED_VARIABLES = ("MATRIARCH_ACCOUNT", "MATRIARCH_HOSTS", "MATRIARCH_LANES")
 # Where the campaigns leave what a failure is studied with, below .build. The next campaign replaces it.
 REPORTS = ("fault-report", "peer-logs", "audit-logs", "sites-logs", "hosts/logs")
-FAILURE = re.compile(r"(?m)^ *FAILED|^✘|^seed \d+:")
+FAILURE = re.compile(r"(?m)^ *FAILED|^✘|^seed \d+:| NOT FOUND ")
 FAILURE_LINES = 12
 
 
