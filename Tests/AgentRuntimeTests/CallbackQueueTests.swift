@@ -191,7 +191,8 @@ struct CallbackQueueTests {
         #expect(await eventually(within: .seconds(60)) { bench.queue.report.last.count == 3 })
         #expect(outcomes(bench.queue.report.last) == [.succeeded, .ended, .succeeded])
         let daemon = try #require(pid_t(bench.read("pid").dropLast()))
-        #expect(!isAlive(daemon))
+        // A killed process loses its environment, by which the queue knows it, a moment before it is a zombie.
+        #expect(await eventually(within: .seconds(60)) { !isAlive(daemon) })
         bench.queue.close()
         await running.value
     }
