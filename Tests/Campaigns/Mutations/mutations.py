@@ -1455,7 +1455,7 @@ MUTATIONS = [
     ("returned-leader-stays-down", "HighAvailability/Leadership/Election/ReturnedLeaderRules.swift",
      "guard leader.name == world.me,", "guard !@, leader.name == world.me,",
      "after a reboot, the leader's PostgreSQL stays down until its key has expired, and misses the election",
-     Found("schedules --only 'everything restarts'", by="although it was back before", at=1)),
+     Found("schedules --only 'everything restarts'", by="although it was back before", at=2)),
     ("former-primary-registers-unasked", "HighAvailability/Leadership/Election/RegistrationRules.swift",
      "guard !world.peerAddresses.isEmpty else", "guard !@, !world.peerAddresses.isEmpty else",
      "a former primary registers an emptied cluster before its successor has responded",
